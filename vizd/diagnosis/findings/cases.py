@@ -218,6 +218,13 @@ class Cases:
             case.ceased_ms = None
         self.report_condition(subject, detail, witnesses=witnesses)
 
+    def backdate_pending(self, subject: Mapping[str, Any], since_ms: int) -> None:
+        """If the case of a subject is pending, let its wait for a finding count from an earlier time."""
+        case = self.get(subject)
+        if case is not None and not self.is_problem(subject):
+            case.since_ms = min(case.since_ms, since_ms)
+            self._changed[case.key] = case
+
     def end_condition(self, subject: Mapping[str, Any]) -> None:
         """Report that the subject has recovered: the condition does not hold."""
         # This is hot, and most rules have no cases most of the time.

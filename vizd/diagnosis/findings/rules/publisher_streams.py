@@ -107,16 +107,17 @@ class NodeMissing(Rule):
 
     def process_node_status(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
-        is_overdue = self._count_down(status)
+        self._count_down(status)
+        is_overdue = self._is_overdue(status.node)
         if status.state in (FORGOTTEN, "dead") or not (is_overdue or self._is_missing(status)):
             self.cases.close_case(subject)
             return
         now_ms = self.cluster.time.now_ms
         member = self.cluster.members[status.node]
         since_ms = member.away_ms or member.stream_ms
-        if is_overdue and not self.cases.is_problem(subject):
+        if is_overdue:
             # A wait that has begun later must not delay the finding.
-            self.cases.close_case(subject)
+            self.cases.backdate_pending(subject, since_ms)
         elif now_ms - since_ms >= self.threshold_values["after_s"] * 1_000:
             # The evidence that the node works may be away for only a moment. So the wait begins now.
             since_ms = now_ms
@@ -128,12 +129,19 @@ class NodeMissing(Rule):
         for status in self.cluster.statuses.nodes.values():
             self.process_node_status(status)
 
-    def _count_down(self, status: NodeStatus) -> bool:
-        """Update the wait for a node. Return whether it is over, so that no evidence excuses the absence any more."""
+    def _is_overdue(self, node: int) -> bool:
+        """Return whether the wait for a node is over, so that no evidence excuses its absence any more."""
+        if node not in self._waits_ms:
+            return False
+        remaining_ms, _ = self._waits_ms[node]
+        return remaining_ms <= 0
+
+    def _count_down(self, status: NodeStatus) -> None:
+        """Start, continue or end the wait for a node."""
         node = status.node
         if status.stream == TALKING or status.state in (FORGOTTEN, LEFT):
             self._waits_ms.pop(node, None)
-            return False
+            return
         time = self.cluster.time
         member = self.cluster.members[node]
         whole_ms = self.threshold_values["always_after_s"] * 1_000
@@ -149,7 +157,6 @@ class NodeMissing(Rule):
         if has_paged or has_failed or is_replaced:
             remaining_ms = 0
         self._waits_ms.set_newest(node, (remaining_ms, time.now_ms))
-        return remaining_ms <= 0
 
     def _is_missing(self, status: NodeStatus) -> bool:
         members = self.cluster.members
