@@ -1,11 +1,12 @@
 """The notifications that a receiver gets from a simulated daemon."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.schedule import Schedule
-from vizd.diagnosis.notify.sources import cluster_situation
+from vizd.diagnosis.notify.sources import LogSource
+from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.folds import Folds
 
 
@@ -24,7 +25,7 @@ class Messages:
 
     def __init__(self, folds: Folds, stored: bytes = b"") -> None:
         self.received: list[tuple[int, Message]] = []
-        self._folds = folds
+        self._source = LogSource(folds, staleness=lambda: None, alarm=StaleAlarm("host"))
         self._receiver = _Receiver()
         self._schedule = Schedule(
             Settings(), [self._receiver], stored, folds.incidents.changed_since(0) if stored else (), 0
@@ -37,9 +38,7 @@ class Messages:
 
     def deliver(self, at_ms: int) -> None:
         """Send what is due. The daemon does this twice a second."""
-        silenced = frozenset(node for silence in self._folds.silences.current for node in silence.nodes)
-        situation = replace(cluster_situation(self._folds), silenced_nodes=silenced)
-        self._schedule.advance(at_ms / 1_000, situation)
+        self._schedule.advance(at_ms / 1_000, self._source.situation())
         if message := self._schedule.take(self._receiver.key):
             self.received.append((at_ms, message))
             self._schedule.finish(self._receiver.key, is_sent=True)

@@ -5,7 +5,6 @@ says that all is well while one is open. A certificate does not count: its warni
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
 from typing import Protocol
 
 from vizd.diagnosis.incidents.fold import Incidents
@@ -20,7 +19,7 @@ from vizd.staleness import Staleness
 from vizd.state.silences import Silence, Silences
 from vizd.util.certificate_expiry import Expiry
 
-__all__ = ["CertificateSource", "LogSource", "ReportedFolds", "StalenessSource", "cluster_situation", "resume_alarm"]
+__all__ = ["CertificateSource", "LogSource", "ReportedFolds", "StalenessSource", "resume_alarm"]
 
 _UNDECIDED_MS = 9_000
 """Swim and elections decide a doubt about a shard within this time, if they ever do."""
@@ -37,17 +36,6 @@ class ReportedFolds(Protocol):
 
     @property
     def silences(self) -> Silences: ...
-
-
-def cluster_situation(folds: ReportedFolds) -> Situation:
-    """Return the part of the situation that follows from the verdicts."""
-    cluster = folds.cluster
-    return Situation(
-        count_unseen=cluster.statuses.count_unknown,
-        count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
-        failing_nodes=frozenset(cluster.client_writes.failing),
-        log_ms=cluster.time.now_ms,
-    )
 
 
 class LogSource:
@@ -70,8 +58,12 @@ class LogSource:
         caveat = ""
         if staleness is not None:
             caveat = f"{staleness.sentence} What follows may be out of date."
-        return replace(
-            cluster_situation(self._folds),
+        cluster = self._folds.cluster
+        return Situation(
+            count_unseen=cluster.statuses.count_unknown,
+            count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
+            failing_nodes=frozenset(cluster.client_writes.failing),
+            log_ms=cluster.time.now_ms,
             is_silenced=any(not silence.nodes for silence in silences),
             silenced_nodes=frozenset(node for silence in silences for node in silence.nodes),
             caveat=caveat,
