@@ -49,7 +49,7 @@ __all__ = [
 
 VERSION = 2
 """The version of the format. Increase it with each change of the format, including a change of what a rule stores.
-A new table, or a new last field with a default, needs no new version. ``vizd.legacy`` reads version 1."""
+A new table, rule or memory, or a new last field with a default, needs none. ``vizd.legacy`` reads version 1."""
 _ROWS = 256
 """The number of rows in a piece, so that making a piece takes about 0.3 ms."""
 _CHUNKS = 4
@@ -338,9 +338,8 @@ def _read_rule(rule: Rule, contents: Iterable[RuleContent]) -> _RuleState:
                 state.waiting_keys = content.waiting_keys
             case _Cases():
                 state.cases += rule.cases.by_key.decode_entries(content.cases)
-            case RuleMemory():
-                if content.name not in rule.subjects_by_name:
-                    raise ValueError(f"keyframe: {rule.name} does not store {content.name!r}")
+            # A newer version may have stored a memory that this one does not know.
+            case RuleMemory() if content.name in rule.subjects_by_name:
                 subjects = rule.subjects_by_name[content.name].decode_entries(content.subjects)
                 state.memory.setdefault(content.name, []).extend(subjects)
 

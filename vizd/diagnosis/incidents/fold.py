@@ -208,9 +208,13 @@ class Incidents:
         pieces = list(pieces)
         with self._writer.without_listeners():
             if pieces:
-                self._load(read_keyframe(pieces))
+                stored = read_keyframe(pieces)
+                has_unknown_rules = stored.has_unknown_rules
+                if has_unknown_rules:
+                    stored.drop_unknown_rules()
+                self._load(stored)
                 have_problems_changed = self._groups.reconcile(self._insight.rules)
-                if have_problems_changed:
+                if have_problems_changed or has_unknown_rules:
                     self._describe_anew()
             else:
                 self._load(StoredIncidents())

@@ -92,6 +92,25 @@ class StoredIncidents:
     header: IncidentsHeader = field(default_factory=lambda: IncidentsHeader(changes=0, records=[]))
     incidents: list[tuple[Incident, History]] = field(default_factory=list)
 
+    @property
+    def has_unknown_rules(self) -> bool:
+        """Whether an open incident has a rule of a newer version."""
+        return any(record.rules.keys() - RULES_BY_NAME.keys() for record in self.header.records)
+
+    def drop_unknown_rules(self) -> None:
+        """Remove the problems of such rules, and the open incidents that have no others."""
+        header = self.header
+        for record in header.records:
+            record.rules = {rule: count for rule, count in record.rules.items() if rule in RULES_BY_NAME}
+            record.problems = [problem for problem in record.problems if problem.rule in RULES_BY_NAME]
+            record.series = [series for series in record.series if not series.rule or series.rule in RULES_BY_NAME]
+        empty_ids = {record.id for record in header.records if not record.problems}
+        header.records = [record for record in header.records if record.problems]
+        self.incidents = [(incident, history) for incident, history in self.incidents if incident.id not in empty_ids]
+        for absence in header.absences:
+            if absence.incident in empty_ids:
+                absence.incident = None
+
 
 def keyframe_pieces(stored: StoredIncidents) -> Iterator[bytes]:
     """Return the pieces of the part. Those with versions are encoded when they are read."""
@@ -126,14 +145,9 @@ def _rows_of(record: Record) -> Iterator[_RecordRows]:
 def read_keyframe(pieces: Iterable[bytes]) -> StoredIncidents:
     """Return the content of the part.
 
-    :raises ValueError: the pieces can't be read, or an open incident has a rule that this daemon does not know.
+    :raises ValueError: the pieces can't be read.
     """
     header, contents = _codec.decode_with_header(IncidentsHeader, pieces)
-    stored_rules = {rule for record in header.records for rule in record.rules}
-    unknown_rules = stored_rules - RULES_BY_NAME.keys()
-    if unknown_rules:
-        raise ValueError(f"keyframe: this version has no rule {min(unknown_rules)!r}")
-
     stored = StoredIncidents(header)
     records = {record.id: record for record in header.records}
     for content in contents:

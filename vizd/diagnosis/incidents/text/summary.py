@@ -188,7 +188,8 @@ def _last_incident_text(last: Incident) -> str:
     # A shorter duration would read as "0 s".
     if headline.lasted_ms >= 1_000:
         # A title about absences may name one of several. Any other covers the incident, whose duration the lists show.
-        is_whole = not RULES_BY_NAME[last.cause].traits.is_absence
+        is_of_newer_version = last.cause not in RULES_BY_NAME
+        is_whole = is_of_newer_version or not RULES_BY_NAME[last.cause].traits.is_absence
         lasted_ms = (headline.ended_ms or 0) - last.from_ms if is_whole else headline.lasted_ms
         text += f" It lasted {duration_text(lasted_ms)}."
     if headline.is_notable or last.impact.may_have_lost_data:
