@@ -101,3 +101,116 @@ class RestatedReportTests(SynchronousTestCase):
         cluster.wait(4)
         cluster.revive(3)
         self.assert_stays_healthy(cluster)
+
+
+class OldConfirmationTests(SynchronousTestCase):
+    """Nodes 1 and 2 have confirmed an earlier process of node 3. Only writes show whether it is still cut off."""
+
+    def clusters(self) -> Iterator[NotifiedCluster]:
+        return restated("Confirm", {1: [3], 2: [3], 3: []})
+
+    def assert_warns(self, cluster: NotifiedCluster) -> None:
+        self.assertEqual(cluster.verdicts(), ALL_UP | {3: "partitioned"})
+        self.assertIn("[warning] Nodes 1 and 2 can't reach node 3.", cluster.said())
+        self.assertEqual(cluster.titles(), [])
+
+    def test_it_holds_if_the_others_apply_writes_and_also_after_these_end(self) -> None:
+        for cluster in self.clusters():
+            cluster.apply(15, 1, 2)
+            self.assert_warns(cluster)
+            cluster.wait(135)
+            self.assert_warns(cluster)
+
+    def test_the_leave_of_a_second_node_then_pages(self) -> None:
+        for cluster in self.clusters():
+            cluster.apply(15, 1, 2)
+            cluster.leave(2)
+            cluster.wait(20)
+            self.assertEqual(cluster.kinds(), ["failure"])
+
+    def test_it_is_kept_while_the_cluster_is_idle_and_one_write_decides(self) -> None:
+        cluster = next(self.clusters())
+        cluster.wait(200)
+        cluster.restart_daemon(has_log=True)
+        cluster.reconnect(1, 2, 3)
+        cluster.wait(20)
+        self.assertEqual(cluster.all_incidents(), [])
+        cluster.apply(1, 1, 2)
+        cluster.wait(10)
+        self.assert_warns(cluster)
+
+    def test_writes_that_only_the_leader_stores_page(self) -> None:
+        cluster = next(self.clusters())
+        cluster.leave(2)
+        cluster.wait(60)
+        self.assertEqual(cluster.kinds(), [])
+        cluster.write(25, 1)
+        self.assertEqual((cluster.verdicts()[3], cluster.kinds()), ("partitioned", ["failure"]))
+
+    def test_a_node_that_reports_its_writes_late_or_only_as_fsyncs_opens_nothing(self) -> None:
+        for report_writes in (NotifiedCluster.apply, NotifiedCluster.write):
+            cluster = next(self.clusters())
+            cluster.wait(60)
+            cluster.apply(4, 1, 2)
+            report_writes(cluster, 1, 3)
+            cluster.wait(30)
+            self.assertEqual(cluster.all_incidents(), [])
+
+    def test_the_fsync_of_its_own_vote_is_no_work_with_others(self) -> None:
+        cluster = next(self.clusters())
+        cluster.send(cluster.event("Raft.VoteReq", 3, shard=0, term=1, **{"from": 3}))
+        cluster.write(1, 3)
+        cluster.apply(15, 1, 2)
+        self.assert_warns(cluster)
+
+    def test_a_follower_that_catches_up_and_writes_to_other_shards_show_nothing(self) -> None:
+        cluster = next(self.clusters())
+        cluster.open_shards(1, 2, shards=[1])
+        cluster.send(cluster.election(1, 1, 1))
+        for _ in range(20):
+            cluster.send(cluster.applied(1, 1), cluster.applied(2, 1))
+            cluster.apply(1, 2)
+        self.assertEqual(cluster.all_incidents(), [])
+
+    def test_an_election_that_it_wins_makes_it_history(self) -> None:
+        cluster = next(self.clusters())
+        cluster.wait(20)
+        cluster.send(cluster.election(3, 0, 3))
+        cluster.wait(20)
+        cluster.send(cluster.election(1, 0, 4))
+        cluster.apply(20, 1, 2)
+        self.assertEqual(cluster.verdicts(), ALL_UP)
+
+    def test_its_writes_end_the_warning(self) -> None:
+        cluster = next(self.clusters())
+        cluster.apply(15, 1, 2)
+        cluster.apply(60, 1, 2, 3)
+        self.assertEqual((cluster.verdicts(), cluster.one().open), (ALL_UP, False))
+
+    def test_a_new_process_first_has_a_minute_to_start(self) -> None:
+        cluster = next(restated("Confirm", {1: [3], 2: []}))
+        cluster.start(3)
+        cluster.open_shards(3)
+        cluster.report("Confirm", [3], [2], age_ms=_REPORT_AGE_MS, restated=True)
+        cluster.apply(55, 1, 2)
+        self.assertEqual(cluster.all_incidents(), [])
+        cluster.apply(10, 1, 2)
+        self.assert_warns(cluster)
+
+
+class NewerReportTests(SynchronousTestCase):
+    def test_no_old_event_weakens_a_live_confirmation(self) -> None:
+        for kind in ("Alive", "Suspect", "Confirm", "Leave"):
+            cluster = next(restated(kind, {1: [], 2: []}))
+            cluster.report("Confirm", [3], [1])
+            cluster.report(kind, [3], [2], age_ms=_REPORT_AGE_MS, restated=True)
+            self.assertEqual(cluster.verdicts()[3], "unreachable", kind)
+            cluster.wait(60)
+            self.assertEqual(cluster.titles(), ["CRITICAL: Node 3 does not answer."], kind)
+
+    def test_an_old_confirmation_leaves_a_live_suspicion_as_it_is(self) -> None:
+        for connected in ({1: [], 2: []}, {1: [], 2: [], 3: []}):
+            cluster = next(restated("Confirm", connected))
+            cluster.report("Suspect", [3], [1])
+            cluster.report("Confirm", [3], [2], age_ms=_REPORT_AGE_MS, restated=True)
+            self.assertEqual(cluster.statuses.nodes[3].state, "suspect")

@@ -164,6 +164,7 @@ class Cluster:
         if self.time.is_new_second:
             awaited = self.members.end_waits()
             self.shards.process_earlier_wins(awaited)
+            self.shards.process_missed_writes()
             self._node_timeouts.process_second()
             update_load(self.time, self.members.evidence.values())
         node_changes = self.members.settle()

@@ -16,7 +16,7 @@ from vizd.diagnosis.verdicts.nodes.absent_nodes import AbsentNodes
 from vizd.diagnosis.verdicts.nodes.node_evidence import FormerMember, Member, is_reload
 from vizd.diagnosis.verdicts.nodes.node_verdict import NodeJudge
 from vizd.diagnosis.verdicts.nodes.partitions import Link
-from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Reachability, Reports, find_reachability
+from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Reachability, Report, Reports, find_reachability
 from vizd.diagnosis.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherId
 from vizd.state.coverage import Coverage
@@ -288,9 +288,21 @@ class Members:
             one_sided = [report for report in older if report.reporter not in self.reports.by(node)]
             self.reports.end(one_sided, self._time.now_ms)
             # As after any restart, it may still be cut off from those that had confirmed it.
-            if not member.written_ms:
-                member.missed_by |= {report.reporter for report in one_sided if report.state == CONFIRMED}
+            confirmed_by = {report.reporter for report in one_sided if report.state == CONFIRMED}
+            if confirmed_by and not member.written_ms:
+                member.missed_by |= confirmed_by
+                # Its restated elections may be older than these reports, and are compared again.
+                member.has_contact = False
         return list(awaited)
+
+    def renew_confirmations(self, node: int) -> None:
+        """Turn ``missed_by`` of a node into reports again, because its shards write without it."""
+        member = self.evidence[node]
+        for reporter in sorted(member.missed_by & self.evidence.keys()):
+            since_ms = member.confirmed_ms.get(reporter, member.process_ms)
+            self.reports.add(Report(reporter=reporter, node=node, state=CONFIRMED, since_ms=since_ms))
+        member.missed_by = frozenset()
+        self.reconsider_node(node)
 
     def end_reports(self, node: int) -> None:
         """End the reports about a node, and its own reports."""

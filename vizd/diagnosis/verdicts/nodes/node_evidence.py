@@ -10,13 +10,13 @@ from vizd.diagnosis.verdicts.status import NEVER_OPENED
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 
-__all__ = ["RECONNECT_MS", "RESTATING_MS", "FormerMember", "Member", "is_reload"]
+__all__ = ["LEAVING_MS", "RECONNECT_MS", "RESTATING_MS", "FormerMember", "Member", "is_reload"]
 
 RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
 RESTATING_MS = 3_000
 """The time for a node that has connected to restate its reports, and to count a write."""
-_LEAVING_MS = 115_000
+LEAVING_MS = 115_000
 """A process that writes for 2 minutes after a Leave has not left. Its last write in them can be some seconds early."""
 _DEPOSING_MS = 1_000
 """The election that replaces a leader can be dated this long before the end of its stream."""
@@ -174,7 +174,7 @@ class Member(msgspec.Struct, array_like=True):
         """Return whether it has worked for too long after a Leave to have left."""
         # A watcher sees few writes. But a node that leaves closes its ports at once, so each answer counts.
         worked_ms = (self.away_ms or now_ms) if self.is_watched else self.written_ms
-        return worked_ms - leave_ms >= _LEAVING_MS
+        return worked_ms - leave_ms >= LEAVING_MS
 
     @property
     def lag_ms(self) -> int:
@@ -194,6 +194,13 @@ class Member(msgspec.Struct, array_like=True):
     def is_starting(self, now_ms: int) -> bool:
         """Return whether it has restarted, and may be too early in its start to answer the other nodes."""
         return self.awaits_contact and now_ms - self.process_ms < _MAX_START_MS
+
+    def has_undecided_confirmation(self, now_ms: int) -> bool:
+        """Return whether it was confirmed before it first connected, and has not been seen working with others."""
+        if not self.missed_by or self.is_restart or self.is_watched:
+            return False
+        may_be_starting = self.is_new and now_ms - self.process_ms < _MAX_START_MS
+        return not (self.written_ms or self.has_contact or may_be_starting)
 
     def complete_since_ms(self, now_ms: int) -> int:
         """Return since when it has neither lost events nor waited for the daemon. While it waits, that is now."""

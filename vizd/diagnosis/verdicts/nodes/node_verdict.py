@@ -100,7 +100,8 @@ class NodeJudge:
 
     def _cut_off_from(self, node: int) -> Iterable[int]:
         """Return the nodes whose reports about a talking node show a broken link."""
-        if self._members[node].is_starting(self._time.now_ms) or self._members[node].awaited_until_ms:
+        may_be_history = self._members[node].awaited_until_ms and node not in self._isolated
+        if may_be_history or self._members[node].is_starting(self._time.now_ms):
             return ()
         reporters = self._reports.about(node)
         if not self._members[node].is_behind or node in self._isolated:
@@ -131,7 +132,10 @@ class NodeJudge:
         """Return the current status of a member. If the member has turned out dead, also set its ``is_dead``."""
         member = self._members[node]
         # The reports about a talking node count only through ``update_isolated``.
-        reported = set() if member.stream == TALKING or member.awaited_until_ms else self._reported_states(node)
+        reported = set() if member.stream == TALKING else self._reported_states(node)
+        # Reports that may be history add nothing, and take nothing away from what newer ones have shown.
+        if member.awaited_until_ms:
+            reported &= {before.state} if before else set()
         # The death is stored, so that the node stays dead even if the nodes that have confirmed it go away.
         if member.stream in (CLOSED, ENDED) and CONFIRMED in reported:
             member.is_dead = True

@@ -76,8 +76,8 @@ def find_reachability(statuses: Iterable[NodeStatus], reports: Iterable[Report])
     remaining.sort(key=lambda status: status.node)
     talking = {status.node for status in remaining if status.stream == TALKING}
     nodes = [{"node": status.node, "name": status.name, "connected": status.node in talking} for status in remaining]
-    # A report counts only while its reporter is talking.
-    counted = sorted(report for report in reports if report.reporter in talking)
+    # A report counts only while its reporter is talking. The past can have a renewed report twice.
+    counted = sorted(report for report in set(reports) if report.reporter in talking)
     links = [(report.reporter, report.node) for report in counted]
     return Reachability(nodes=tuple(nodes), reports=tuple(counted), sides=find_sides(talking, links))
 

@@ -9,13 +9,13 @@ about a node:
     Leave      it leaves the cluster in order
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, RESTATING_MS, Member
+from vizd.diagnosis.verdicts.nodes.node_evidence import LEAVING_MS, RECONNECT_MS, RESTATING_MS, Member
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
 from vizd.eventlog.marks import INTERRUPTED
@@ -117,6 +117,9 @@ class SwimEvents:
     def _awaited_until_ms(self, event: Event, member: Member, at_ms: int) -> int:
         """Return until when the node of a Suspect, Confirm or Leave may show that this is history; 0 if it can't."""
         now_ms = self._time.now_ms
+        # The wait would also suspend a confirmation that counts already.
+        if any(report.state == CONFIRMED for report in self._counted_reports(event.data["node"])):
+            return 0
         if member.stream == TALKING:
             if event.kind == "Leave":
                 return 0
@@ -128,6 +131,10 @@ class SwimEvents:
             due_ms = max(due_ms, self._time.listening_ms + RECONNECT_MS)
         is_expected = member.stream in (NEVER_OPENED, INTERRUPTED) and now_ms < due_ms
         return due_ms if is_old and is_expected else 0
+
+    def _counted_reports(self, node: int) -> Iterable[Report]:
+        """Return the reports about a node; none while they may be history."""
+        return () if self._members.is_awaited(node) else self._members.reports.about(node).values()
 
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
         """Return whether an event is no longer true of its node.
@@ -161,6 +168,9 @@ class SwimEvents:
         may_be_overruled = is_just_overruled or self._members.is_watched(reporter) or reporter in member.missed_by
         if member.stream == TALKING and may_be_overruled:
             return reporter not in self._members.reports.about(event.data["node"])
+        # Even a new process may have started inside a partition. Its writes decide that later.
+        if member.stream == TALKING and not (member.is_restart or member.is_watched):
+            return False
         return self._predates_process(event, member, at_ms)
 
     def _is_leave_outdated(self, event: Event, member: Member, at_ms: int) -> bool:
@@ -168,7 +178,10 @@ class SwimEvents:
         is_back = event.restated and at_ms < (member.vouched_ms or 0)
         # A process that connects while it leaves says so itself.
         has_connected_since = event.node != event.data["node"] and at_ms < member.process_ms
-        is_disproved = is_back or has_connected_since or member.has_outlived(at_ms, self._time.now_ms)
+        reports = self._counted_reports(event.data["node"])
+        has_failed_since = any(report.since_ms - at_ms >= LEAVING_MS for report in reports)
+        has_outlived = member.has_outlived(at_ms, self._time.now_ms)
+        is_disproved = is_back or has_connected_since or has_failed_since or has_outlived
         return (is_disproved and not self._are_current) or self._predates_process(event, member, at_ms)
 
     def _predates_process(self, event: Event, member: Member, at_ms: int) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterable
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import GONE, Members, NodeChanges
 from vizd.diagnosis.verdicts.shards.departures import Departures, last_reports_s
+from vizd.diagnosis.verdicts.shards.old_confirmations import judge_old_confirmations
 from vizd.diagnosis.verdicts.shards.quorum import Quorums
 from vizd.diagnosis.verdicts.shards.replicas import Group
 from vizd.diagnosis.verdicts.shards.shard_events import NewLeader, ShardEvents
@@ -171,6 +172,10 @@ class Shards:
                 election = self.evidence[number].leadership.election
                 if election is not None and not election.is_step_down:
                     self.process_win(NewLeader(number, election, is_first=False))
+
+    def process_missed_writes(self) -> None:
+        """Let the old confirmations of the nodes count whose shards have applied writes without them."""
+        judge_old_confirmations(self._time, self._members, self._store, self.disks)
 
     def process_win(self, leader: NewLeader) -> None:
         """Process that the winner of an election has reached a majority of its shard. That outranks older reports."""

@@ -52,7 +52,8 @@ class ReplicaFsyncs:
         replica.missed = 0
         if shard.progress.written_ms // 1_000 != self._time.now_ms // 1_000 and self._shows_write(shard):
             shard.progress.note_write(self._time.now_ms)
-        if not replica.counts_writes and node in self._members.evidence:
+        may_store_vote = self._time.now_ms - shard.leadership.voted_ms <= _ELECTION_FSYNCS_MS
+        if not (replica.counts_writes or may_store_vote) and node in self._members.evidence:
             self._members.evidence[node].written_ms = self._time.now_ms
         was_disk_doubted = self._disks.count_fsync(node)
         if was_disk_doubted:
@@ -97,6 +98,12 @@ class ReplicaFsyncs:
         opened = []
         overdue = []
         for node, replica in group.replicas.items():
+            # A leader without a majority applies nothing, so only its fsyncs can show that a follower is cut off.
+            if node != leader and self._disks.may_be_cut_off(node):
+                replica.missed += 1
+                if group.has_missed_writes(node):
+                    members.renew_confirmations(node)
+                continue
             if node == leader or node not in self._disks.evidence or not members.is_up(node):
                 continue
             if not self._disks.can_compare(leader, node):
