@@ -6,7 +6,7 @@ from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.folds.windows import mark
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.marks import SILENT, SilenceRequest
-from vizd.events.watchers import STAND_IN
+from vizd.events.watchers import STAND_IN, WATCHER
 
 DISCONNECTED = "CRITICAL: Node 3 disconnected."
 
@@ -68,10 +68,6 @@ class TwoMinutesTests(Case):
         self.cluster.send(marks=[mark(4, STAND_IN, connected=False, end=SILENT)])
         self.assert_pages_after(115, "CRITICAL: Node 4 sends no data.")
 
-    def test_so_does_a_member_that_is_known_only_from_an_old_report(self) -> None:
-        self.cluster.report("Alive", [4], [1], age_ms=30 * 86_400_000, restated=True)
-        self.assert_pages_after(120, "CRITICAL: Node 4 sends no data.")
-
     def test_a_silenced_node_pages_only_when_its_silence_ends(self) -> None:
         self.cluster.send(marks=[SilenceRequest(300_000, nodes=(3,)).to_mark()])
         self.cluster.close(3)
@@ -103,6 +99,74 @@ class TwoMinutesTests(Case):
         cluster.kill(2)
         cluster.wait(20)
         self.assertEqual(cluster.kinds()[earlier_count:], ["failure"])
+
+
+class UnconnectedNodeTests(Case):
+    """Node 4 has never sent data."""
+
+    def list_node(self) -> None:
+        self.cluster.send(self.cluster.event("Watch.Peer", 1, node=4, name="node4"))
+
+    def fail_to_watch(self, seconds: int) -> None:
+        for _ in range(0, seconds, 10):
+            trouble = self.cluster.event("Watch.Trouble", 9, address="db:7447", reason="does not resolve")
+            self.cluster.send(trouble, publisher=mark(9, WATCHER).publisher)
+            self.cluster.wait(10)
+
+    def assert_pages_only_at_its_death(self) -> None:
+        self.cluster.wait(300)
+        self.assertEqual(self.cluster.titles(), [])
+        self.assertIn("Node 4", self.cluster.said())
+        self.cluster.report("Confirm", [4], [1])
+        self.cluster.wait(10)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 4 does not answer."])
+
+    def test_one_that_swim_has_once_suspected_pages_only_at_its_death(self) -> None:
+        self.cluster.report("Suspect", [4], [1])
+        self.cluster.wait(3)
+        self.cluster.report("Alive", [4], [1])
+        self.assert_pages_only_at_its_death()
+
+    def test_so_does_one_that_is_not_watched(self) -> None:
+        self.list_node()
+        self.assert_pages_only_at_its_death()
+
+    def test_one_that_left_a_week_ago_does_not_page_for_a_still_older_alive(self) -> None:
+        self.cluster.report("Leave", [4], [1, 2], age_ms=7 * 86_400_000, restated=True)
+        self.cluster.report("Alive", [4], [3], age_ms=30 * 86_400_000, restated=True)
+        self.cluster.wait(300)
+        self.assertEqual(self.cluster.titles(), [])
+
+    def test_one_whose_address_is_watched_pages(self) -> None:
+        self.list_node()
+        self.cluster.send(self.cluster.event("Watch.Located", 1, node=4, address="db:7447"))
+        self.assert_pages_after(120, "CRITICAL: Node 4 sends no data.")
+
+    def test_one_that_may_have_a_failing_address_pages_once_across_a_restart(self) -> None:
+        self.list_node()
+        self.fail_to_watch(130)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 4 sends no data."])
+        self.cluster.restart_daemon(has_log=True, after_s=600)
+        self.cluster.reconnect(1, 2, 3)
+        self.cluster.wait(10)
+        self.fail_to_watch(200)
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+
+    def test_the_failing_address_of_another_node_does_not_make_it_page(self) -> None:
+        self.list_node()
+        self.cluster.send(self.cluster.event("Watch.Located", 1, node=1, address="db:7447"))
+        self.fail_to_watch(200)
+        self.assertEqual(self.cluster.titles(), [])
+
+    def test_a_stored_alert_that_is_needless_now_ends_without_claiming_a_return(self) -> None:
+        self.list_node()
+        self.fail_to_watch(130)
+        self.cluster.restart_daemon(has_log=True)
+        self.cluster.reconnect(1, 2, 3)
+        self.cluster.wait(120)
+        [_, (_, end)] = self.cluster.received
+        self.assertTrue(end.closes_alert)
+        self.assertIn("Node 4 has never sent data, and the daemon no longer expects any.", end.body)
 
 
 class LeaveTests(Case):

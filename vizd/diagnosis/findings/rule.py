@@ -142,6 +142,7 @@ class Rule:
         ``None``: it waits for the finding.
     :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
     :ivar cluster: the time of the log, and the verdicts about nodes and shards.
+    :ivar findings: those of all rules. A rule may read them, and changes its own only through ``cases``.
     :ivar threshold_values: the configured or default value of each of its ``thresholds``, by name.
     :ivar configured_values: only those that the operator has set.
     :ivar cases: receives the reports of the rule.
@@ -170,6 +171,7 @@ class Rule:
         :param store: receives each version of the rule's findings.
         """
         self.cluster = cluster
+        self.findings = store
         self.threshold_values = thresholds.values_of(type(self))
         self.configured_values = thresholds.values_by_rule.get(self.name, {})
         self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}

@@ -7,7 +7,7 @@ from the marks. The only events that they read are those of a watcher that reach
 """
 
 from vizd.diagnosis.findings.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
-from vizd.diagnosis.findings.rules.watching import TROUBLE_LAPSES_MS, trouble_text
+from vizd.diagnosis.findings.rules.watching import TROUBLE_LAPSES_MS, has_failing_unknown_address, trouble_text
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.nodes.members import PLANNED_START_MS
@@ -68,13 +68,13 @@ class NodeSilent(Rule):
 
 
 class NodeMissing(Rule):
-    """A node sends no data. That always pages, and the evidence decides only how soon."""
+    """A node has stopped sending data. That always pages, and the evidence decides only how soon."""
 
     name = "node-missing"
     severity = "critical"
     symbol = "nodata"
     traits = Traits(precedence=16, is_absence=True, explains_shards=True)
-    wording = Wording(title="{node} [sends|send] no data", ended="{node} [was|were] missing")
+    wording = Wording(title="{node} [sends|send] no data", ended="{node} sent no data")
     advice = Guidance(
         action=(
             "Start {node} if [it does|they do] not run, and let [it|them] send data to the daemon."
@@ -83,8 +83,8 @@ class NodeMissing(Rule):
         check="Look at the [log|logs] of {node} around {since}.",
     )
     opens_when = (
-        "A member that has not left sends no data for `always_after_s`; or for `after_s`, unless it"
-        " [may still work](verdicts.md#a-node-that-sends-no-data)."
+        "A member that has sent data or is in `--watch`, and has not left, sends no data for `always_after_s`; or for"
+        " `after_s`, unless it [may still work](verdicts.md#a-node-that-sends-no-data)."
         f" Or all nodes had left, and it is not back {duration_text(PLANNED_START_MS)} after the first one."
     )
     closes_when = "It sends data again, is dead or unreachable (`node-dead`), leaves, or is forgotten."
@@ -139,7 +139,7 @@ class NodeMissing(Rule):
     def _count_down(self, status: NodeStatus) -> None:
         """Start, continue or end the wait for a node."""
         node = status.node
-        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT):
+        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT) or not self._is_data_expected(node):
             self._waits_ms.pop(node, None)
             return
         time = self.cluster.time
@@ -157,6 +157,14 @@ class NodeMissing(Rule):
         if has_paged or has_failed or is_replaced:
             remaining_ms = 0
         self._waits_ms.set_newest(node, (remaining_ms, time.now_ms))
+
+    def _is_data_expected(self, node: int) -> bool:
+        """Return whether a member has sent data, or may be in ``--watch``. An operator need not connect all nodes."""
+        member = self.cluster.members[node]
+        if member.stream != NEVER_OPENED or member.address is not None:
+            return True
+        is_listed_by_watched_node = member.name is not None
+        return is_listed_by_watched_node and has_failing_unknown_address(self.cluster, self.findings)
 
     def _is_missing(self, status: NodeStatus) -> bool:
         members = self.cluster.members

@@ -8,7 +8,9 @@ A watcher asks unmodified nodes, and publishes their answers. Without a correct 
 import re
 from zlib import crc32
 
+from vizd.diagnosis.findings.finding import FindingStore
 from vizd.diagnosis.findings.rule import Guidance, Rule, Wording, after_s
+from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING
@@ -26,6 +28,21 @@ repeating it, plus a request to the node that runs into all timeouts."""
 def trouble_text(event: Event, field: str) -> str:
     """Return a field of a watcher's event in a form that can be part of a sentence."""
     return _UNUSUAL_CHARACTER.sub("_", event.data[field])
+
+
+def _subject_of(address: str) -> dict[str, int]:
+    """Return the subject of a finding. It has only a hash, because it becomes part of ids in URLs and file names."""
+    return {"address": crc32(address.encode())}
+
+
+def has_failing_unknown_address(cluster: Cluster, findings: FindingStore) -> bool:
+    """Return whether an address can't be watched, and it is not known which node has it."""
+    # A finding lapses while the daemon is stopped. The next watcher needs some time to report the trouble again.
+    recent_ms = cluster.time.now_ms - TROUBLE_LAPSES_MS
+    troubles = [finding for finding in findings.newest_versions if finding.rule == WatchFailing.name]
+    failing = [finding.subject for finding in troubles if finding.open or finding.changed_ms > recent_ms]
+    known = [_subject_of(member.address) for member in cluster.members.evidence.values() if member.address]
+    return any(subject not in known for subject in failing)
 
 
 class WatchFailing(Rule):
@@ -58,8 +75,7 @@ class WatchFailing(Rule):
 
     def process_event(self, event: Event) -> None:
         address = trouble_text(event, "address")
-        # The subject has only a hash of the address, because it becomes part of ids in URLs and file names.
-        subject = {"address": crc32(address.encode())}
+        subject = _subject_of(address)
         if event.kind == "TroubleOver":
             self.cases.end_condition(subject)
         elif self._is_known_as_absent(event):

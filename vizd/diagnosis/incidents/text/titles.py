@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from vizd.diagnosis.findings.rule import Rule
+from vizd.diagnosis.findings.rules.publisher_streams import NodeMissing
 from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.text.affected import AffectedShards
 from vizd.diagnosis.incidents.text.cause import Cause
@@ -21,7 +22,7 @@ from vizd.diagnosis.incidents.text.sentences import (
 )
 from vizd.diagnosis.incidents.tracking.absence import EXPIRED, REMOVED, Absence
 from vizd.diagnosis.incidents.tracking.absences import current_links
-from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, start_of
+from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, start_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
@@ -311,6 +312,7 @@ def past_text(cluster: Cluster, record: Record, cause: Cause, *, impact: Sequenc
     :param impact: the clauses about the writes.
     :param ended_ms: counts as the end of problems and absences that last.
     """
+    impact = [*impact, *_unconnected_clauses(cluster, record)]
     links = _past_links(record, cause.absences)
     if _is_about_absences(cause, cause.absences, sides_of(links)):
         return _past_absences(cluster, cause, links, impact, ended_ms)
@@ -329,6 +331,16 @@ def past_text(cluster: Cluster, record: Record, cause: Cause, *, impact: Sequenc
         lasted_ms=length_ms(longest),
         is_notable=bool(impact),
     )
+
+
+def _unconnected_clauses(cluster: Cluster, record: Record) -> Iterator[str]:
+    """Yield which missing nodes have still not connected. The past tense alone would suggest that they have."""
+    members = cluster.members
+    ended = [problem for problem in record.problems if problem.rule == NodeMissing.name and problem.to_ms]
+    unconnected = [node for node in nodes_of(ended) & members.unpublished if members[node].address is None]
+    if unconnected:
+        template = "{node} [has|have] never sent data, and the daemon no longer expects any"
+        yield members.labels.clause(template, unconnected)
 
 
 def _past_links(record: Record, absences: Sequence[Absence]) -> Collection[Link]:
