@@ -181,11 +181,36 @@ class OldConfirmationTests(SynchronousTestCase):
         cluster.apply(20, 1, 2)
         self.assertEqual(cluster.verdicts(), ALL_UP)
 
-    def test_its_writes_end_the_warning(self) -> None:
+    def test_an_election_from_before_the_confirmation_does_not(self) -> None:
+        for cluster in restated("Confirm", {1: [3], 2: [3], 3: []}, leader=3):
+            cluster.wait(10)
+            cluster.send(cluster.election(1, 0, 3))
+            cluster.apply(15, 1, 2)
+            self.assertEqual(cluster.verdicts()[3], "partitioned")
+
+    def test_its_writes_end_the_warning_even_if_it_only_catches_up(self) -> None:
+        for report_writes in (NotifiedCluster.apply, NotifiedCluster.write):
+            cluster = next(self.clusters())
+            cluster.apply(15, 1, 2)
+            cluster.wait(10)
+            report_writes(cluster, 1, 3)
+            cluster.wait(60)
+            self.assertEqual((cluster.verdicts(), cluster.one().open), (ALL_UP, False))
+
+    def test_so_does_an_election_that_has_needed_its_vote(self) -> None:
         cluster = next(self.clusters())
         cluster.apply(15, 1, 2)
-        cluster.apply(60, 1, 2, 3)
-        self.assertEqual((cluster.verdicts(), cluster.one().open), (ALL_UP, False))
+        cluster.leave(1)
+        cluster.send(cluster.election(2, 0, 3))
+        cluster.wait(30)
+        self.assertEqual((cluster.verdicts()[3], cluster.titles()), ("up", []))
+
+    def test_an_outage_pages_after_the_only_reporter_has_left(self) -> None:
+        cluster = next(restated("Confirm", {1: [], 2: [3], 3: []}))
+        cluster.apply(15, 1, 2)
+        cluster.leave(2)
+        cluster.write(25, 1)
+        self.assertEqual(cluster.kinds(), ["failure"])
 
     def test_a_new_process_first_has_a_minute_to_start(self) -> None:
         cluster = next(restated("Confirm", {1: [3], 2: []}))
@@ -214,3 +239,17 @@ class NewerReportTests(SynchronousTestCase):
             cluster.report("Suspect", [3], [1])
             cluster.report("Confirm", [3], [2], age_ms=_REPORT_AGE_MS, restated=True)
             self.assertEqual(cluster.statuses.nodes[3].state, "suspect")
+
+    def test_an_old_confirmation_does_not_outlast_a_live_one_that_is_withdrawn(self) -> None:
+        cluster = next(restated("Confirm", {1: [], 2: [], 3: []}))
+        cluster.report("Confirm", [3], [1])
+        cluster.report("Confirm", [3], [2], age_ms=_REPORT_AGE_MS, restated=True)
+        cluster.report("Alive", [3], [1])
+        cluster.wait(10)
+        self.assertEqual(cluster.verdicts(), ALL_UP)
+
+    def test_a_leave_that_is_restated_late_explains_an_old_confirmation(self) -> None:
+        cluster = next(restated("Confirm", {1: [3], 2: []}))
+        cluster.wait(12)
+        cluster.report("Leave", [3], [2], age_ms=2 * _REPORT_AGE_MS, restated=True)
+        self.assertEqual(cluster.verdicts()[3], "left")

@@ -265,7 +265,7 @@ class Members:
     def note_write(self, node: int, leader: int | None, at_ms: int) -> None:
         """Record that a replica has applied a write. If its leader sends no data, this shows that the leader works."""
         if node in self.evidence:
-            self.evidence[node].written_ms = at_ms
+            self.note_work(node, at_ms)
         if leader not in self.evidence or self._time.now_ms - at_ms > _APPLYING_MS:
             return
         followed = self.evidence[leader]
@@ -273,6 +273,13 @@ class Members:
             if not followed.followed_ms:
                 self.reconsider_node(leader)
             followed.followed_ms = at_ms
+
+    def note_work(self, node: int, at_ms: int) -> None:
+        """Record that a member has applied or stored a write. That ends the confirmations that were renewed."""
+        member = self.evidence[node]
+        if member.missed_by and not member.written_ms:
+            self.overrule_links(node, member.missed_by, before_ms=member.process_ms)
+        member.written_ms = at_ms
 
     def end_waits(self) -> list[int]:
         """If all awaited nodes have had their time, let the reports count that are no history. Return these nodes."""
@@ -285,7 +292,9 @@ class Members:
             self.reconsider_node(node)
             # In a partition that lasts, both nodes restate a report. A process that has started since has none.
             older = [report for report in self.reports.about(node).values() if report.since_ms < member.process_ms]
-            one_sided = [report for report in older if report.reporter not in self.reports.by(node)]
+            # A report of a node in ``missed_by`` was renewed, and stays too.
+            kept_reporters = {*self.reports.by(node), *member.missed_by}
+            one_sided = [report for report in older if report.reporter not in kept_reporters]
             self.reports.end(one_sided, self._time.now_ms)
             # As after any restart, it may still be cut off from those that had confirmed it.
             confirmed_by = {report.reporter for report in one_sided if report.state == CONFIRMED}
@@ -296,13 +305,13 @@ class Members:
         return list(awaited)
 
     def renew_confirmations(self, node: int) -> None:
-        """Turn ``missed_by`` of a node into reports again, because its shards write without it."""
+        """Let the confirmations of a node's earlier process count again, because its shards write without it."""
         member = self.evidence[node]
-        for reporter in sorted(member.missed_by & self.evidence.keys()):
-            since_ms = member.confirmed_ms.get(reporter, member.process_ms)
-            self.reports.add(Report(reporter=reporter, node=node, state=CONFIRMED, since_ms=since_ms))
-        member.missed_by = frozenset()
-        self.reconsider_node(node)
+        for reporter in sorted(member.missed_by):
+            if reporter in self.evidence and reporter not in self.reports.about(node):
+                since_ms = min(member.confirmed_ms.get(reporter, NEVER_MS), member.process_ms - 1)
+                self.reports.add(Report(reporter=reporter, node=node, state=CONFIRMED, since_ms=since_ms))
+                self.reconsider_node(node)
 
     def end_reports(self, node: int) -> None:
         """End the reports about a node, and its own reports."""
@@ -332,8 +341,12 @@ class Members:
                 self.reports.end([report], self._time.now_ms)
                 self.reconsider_reported(report.node)
                 self.reconsider_link(report.reporter, report.node)
+                reported = self.evidence[report.node]
                 if report.state == SUSPECT:
-                    self.evidence[report.node].overruled_ms = self._time.now_ms
+                    reported.overruled_ms = self._time.now_ms
+                elif not reported.is_restart:
+                    # Otherwise the writes that it has missed before would renew the report.
+                    reported.missed_by -= {report.reporter}
 
     def end_start(self, node: int, *, keeps_reports: bool = False) -> None:
         """End the start of a node, if it is starting, and the reports that show only that it had not started yet."""

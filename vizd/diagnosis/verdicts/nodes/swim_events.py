@@ -9,7 +9,7 @@ about a node:
     Leave      it leaves the cluster in order
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from vizd.diagnosis.verdicts.event import Event, LogTime
@@ -117,13 +117,13 @@ class SwimEvents:
     def _awaited_until_ms(self, event: Event, member: Member, at_ms: int) -> int:
         """Return until when the node of a Suspect, Confirm or Leave may show that this is history; 0 if it can't."""
         now_ms = self._time.now_ms
-        # The wait would also suspend a confirmation that counts already.
-        if any(report.state == CONFIRMED for report in self._counted_reports(event.data["node"])):
-            return 0
         if member.stream == TALKING:
             if event.kind == "Leave":
                 return 0
             return now_ms + RESTATING_MS if at_ms < member.process_ms else member.awaited_until_ms
+        # The wait would also suspend a confirmation that counts already.
+        if self._last_confirmed_ms(event.data["node"]):
+            return 0
         # An event that no daemon has acked is not restated, however long it has been in its buffer.
         is_old = event.restated or now_ms - at_ms > _CONFIRMING_MS
         due_ms = member.stream_ms + RECONNECT_MS
@@ -132,9 +132,10 @@ class SwimEvents:
         is_expected = member.stream in (NEVER_OPENED, INTERRUPTED) and now_ms < due_ms
         return due_ms if is_old and is_expected else 0
 
-    def _counted_reports(self, node: int) -> Iterable[Report]:
-        """Return the reports about a node; none while they may be history."""
-        return () if self._members.is_awaited(node) else self._members.reports.about(node).values()
+    def _last_confirmed_ms(self, node: int) -> int:
+        """Return the time of the newest confirmation of a node; 0 if there is none, or it may be history."""
+        reports = () if self._members.is_awaited(node) else self._members.reports.about(node).values()
+        return max((report.since_ms for report in reports if report.state == CONFIRMED), default=0)
 
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
         """Return whether an event is no longer true of its node.
@@ -178,8 +179,9 @@ class SwimEvents:
         is_back = event.restated and at_ms < (member.vouched_ms or 0)
         # A process that connects while it leaves says so itself.
         has_connected_since = event.node != event.data["node"] and at_ms < member.process_ms
-        reports = self._counted_reports(event.data["node"])
-        has_failed_since = any(report.since_ms - at_ms >= LEAVING_MS for report in reports)
+        # Only a live confirmation outranks it. An old one may be from a node that has missed the Leave.
+        confirmed_ms = self._last_confirmed_ms(event.data["node"])
+        has_failed_since = confirmed_ms >= max(at_ms + LEAVING_MS, member.stream_ms - _CONFIRMING_MS)
         has_outlived = member.has_outlived(at_ms, self._time.now_ms)
         is_disproved = is_back or has_connected_since or has_failed_since or has_outlived
         return (is_disproved and not self._are_current) or self._predates_process(event, member, at_ms)

@@ -185,11 +185,15 @@ class Shards:
         if election.is_process_absent(members) or members.is_awaited(winner):
             return
         members.end_start(winner)
-        members[winner].has_contact = True
+        member = members[winner]
+        # A restated election can be older than the confirmations of its winner.
+        confirmed_ms = max((member.confirmed_ms.get(reporter, 0) for reporter in member.missed_by), default=0)
+        if election.at_ms > min(confirmed_ms, member.process_ms) or member.is_restart:
+            member.has_contact = True
         reports = [*members.reports.about(winner).values(), *members.reports.by(winner).values()]
         if not any(report.since_ms < election.at_ms for report in reports):
             return
-        members[winner].has_won = True
+        member.has_won = True
         members.reconsider_reported(winner)
 
         # ``quorums`` can't count before the nodes are judged. The replicas that are not known may all have voted.

@@ -54,7 +54,7 @@ class ReplicaFsyncs:
             shard.progress.note_write(self._time.now_ms)
         may_store_vote = self._time.now_ms - shard.leadership.voted_ms <= _ELECTION_FSYNCS_MS
         if not (replica.counts_writes or may_store_vote) and node in self._members.evidence:
-            self._members.evidence[node].written_ms = self._time.now_ms
+            self._members.note_work(node, self._time.now_ms)
         was_disk_doubted = self._disks.count_fsync(node)
         if was_disk_doubted:
             self._store.to_judge |= self._store.index.of_node(node)
@@ -103,6 +103,7 @@ class ReplicaFsyncs:
                 replica.missed += 1
                 if group.has_missed_writes(node):
                     members.renew_confirmations(node)
+                    self._store.to_judge.add(number)
                 continue
             if node == leader or node not in self._disks.evidence or not members.is_up(node):
                 continue
