@@ -254,7 +254,7 @@ class RareAnswerTests(VizctlCase):
         return done.stdout.splitlines(), done.stderr.splitlines()
 
     def test_history_prints_a_gap(self) -> None:
-        daemon = ScriptedDaemon(self, history=[HISTORY])
+        daemon = ScriptedDaemon(self, stats=[{"newest_event_ms": 1_050}], history=[HISTORY])
         missing = (
             "-- missing from 1970-01-01T00:00:00.000Z to 1970-01-01T00:00:01.000Z: 1,234 events in 20 windows (trimmed)"
         )

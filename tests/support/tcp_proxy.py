@@ -16,7 +16,8 @@ __all__ = ["Proxy", "Direction"]
 
 PIECE_BYTES = 1 << 16
 """The most bytes that are forwarded at once, and that wait in each direction of a connection."""
-END_TIMEOUT_S = 10.0
+END_TIMEOUT_S = 60.0
+"""It only ends a test that hangs."""
 _LINGER_NOT = struct.pack("ii", 1, 0)
 
 

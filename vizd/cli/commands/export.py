@@ -13,6 +13,7 @@ from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
 from vizd.cli.running import STDOUT_FD, exit_with_error
+from vizd.cli.spooled_pipe import SpooledPipe
 from vizd.cli.text import file_name_text, quantity_text
 from vizd.cli.times import Time
 from vizd.client.api import Api
@@ -34,10 +35,16 @@ class _Destination:
     def __init__(self, file: BinaryIO) -> None:
         self.size_bytes = 0
         self.reached_ms = 0
-        self._file = file
+        self._file = file if file.seekable() else SpooledPipe(file)
 
     def write(self, data: bytes) -> None:
-        self.size_bytes += self._file.write(data)
+        self._file.write(data)
+        self.size_bytes += len(data)
+
+    async def drain(self) -> None:
+        """Wait until a pipe has taken all data."""
+        if isinstance(self._file, SpooledPipe):
+            await self._file.drain()
 
 
 async def export_file(
@@ -64,6 +71,7 @@ async def export_file(
                 exported = await export(api, destination, from_ms=from_ms, to_ms=to_ms, progress=show_progress)
             else:
                 exported = await download(api, incident_id, destination, show_progress)
+        await destination.drain()
     _print_result(Output(options.is_json), exported, destination.size_bytes)
 
 

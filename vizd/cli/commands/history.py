@@ -18,6 +18,7 @@ from vizd.cli.lookup import daemon_now_ms, load_node_names, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
+from vizd.cli.resumed_history import resumed_history
 from vizd.cli.running import STDOUT_FD, run_to_end
 from vizd.cli.spreadsheet import EVENT_COLUMNS
 from vizd.cli.text import quantity_text
@@ -89,9 +90,12 @@ async def _print_past(
             await load_node_names(output, api)
         from_ms, to_ms = await resolve_span(api, start, end)
         filter_lists = await resolve_filter(output, api, filter_options)
-        items = api.history(from_ms=from_ms, to_ms=to_ms, **filter_lists, limit=limit, last=last)
         if last:
-            items = newest_items(items, last)
+            # The whole answer is read before anything is printed, so a slow reader does not delay it.
+            answer = api.history(from_ms=from_ms, to_ms=to_ms, **filter_lists, last=last)
+            items = newest_items(answer, last)
+        else:
+            items = resumed_history(api, filter_lists, from_ms=from_ms, to_ms=to_ms, limit=limit)
         async with aclosing(items):
             totals = await _print_items(output, api, items, from_ms, to_ms)
     _print_totals(output, totals, from_ms, to_ms)
