@@ -283,3 +283,17 @@ tests:
       - expr: 'count by (log, instance) (count_over_time(ALERTS{alertname="NorikvVizdPublisherMissing", alertstate="firing"}[20m]))'
         eval_time: 20m
         exp_samples: [{labels: '{log="lost"}', value: 1}, {labels: '{instance="g"}', value: 1}]
+
+  - interval: 1m
+    name: while the series of an old and a new log overlap, only a missing node raises an alert
+    input_series:
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="a", state="connected"}', values: 3x5 _ 3x13}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="a", log="old-a"}', values: 1x5}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="a", log="new-a"}', values: _x7 1x13}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="b", state="connected"}', values: 3x5 _ 2x13}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="b", log="old-b"}', values: 1x5}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="b", log="new-b"}', values: _x7 1x13}
+    promql_expr_test:
+      - expr: 'count by (log, instance, alertstate) (ALERTS{alertname="NorikvVizdPublisherMissing"})'
+        eval_time: 9m
+        exp_samples: [{labels: '{instance="b", alertstate="firing"}', value: 1}]

@@ -6,6 +6,7 @@ what they have to return.
 
 import itertools
 import json
+import re
 import tempfile
 import zlib
 from collections import defaultdict
@@ -71,6 +72,8 @@ LABEL_NAMES = {
 }
 """The labels of each metric that is no histogram. The names of the metrics are without the daemon's prefix."""
 RATE_INTERVAL_S = 300
+SHORTEST_RATE_INTERVAL_S = 60
+"""Grafana's ``$__rate_interval`` for a short time range, with the defaults of a data source."""
 MINUTES = 70
 """The length of the series. The longest range of a query is an hour."""
 BUCKETS = {
@@ -254,9 +257,9 @@ def all_series() -> Iterator[dict[str, str]]:
                 yield series(f"{name}_bucket", daemon, {"le": bound}, count)
 
 
-def queries() -> dict[str, list[str]]:
+def queries(rate_interval_s: int = RATE_INTERVAL_S) -> dict[str, list[str]]:
     """Return the queries of each panel by its title, with values for Grafana's variables."""
-    text = DASHBOARD.read_text().replace("$__rate_interval", f"{RATE_INTERVAL_S}s")
+    text = DASHBOARD.read_text().replace("$__rate_interval", f"{rate_interval_s}s")
     text = text.replace("$job", ".+").replace("$instance", ".+")
     panels = [panel for panel in json.loads(text)["panels"] if "targets" in panel]
     return {panel["title"]: [target["expr"] for target in panel["targets"]] for panel in panels}
@@ -272,15 +275,17 @@ def expectation(query: str, lines: list[tuple[Labels, float]]) -> dict[str, Any]
 
 
 class DashboardValuesTests(SynchronousTestCase):
-    def check(self, input_series: list[dict[str, str]], expectations: list[dict[str, Any]]) -> None:
-        test = {"interval": "1m", "input_series": input_series, "promql_expr_test": expectations}
+    def check(
+        self, input_series: list[dict[str, str]], expectations: list[dict[str, Any]], interval_s: int = 60
+    ) -> None:
+        test = {"interval": f"{interval_s}s", "input_series": input_series, "promql_expr_test": expectations}
         with tempfile.TemporaryDirectory() as directory:
             path = Path(directory) / "test.yml"  # JSON is YAML.
             path.write_text(json.dumps({"evaluation_interval": "1m", "tests": [test]}))
             tested = promtool("test", "rules", path)
         self.assertEqual(tested.returncode, 0, tested.stdout + tested.stderr)
 
-    def test_each_query_returns_the_truth(self) -> None:
+    def check_all_panels(self, input_series: list[dict[str, str]]) -> None:
         by_title = queries()
         self.assertEqual(by_title.keys() ^ PANELS.keys(), set(), "each panel needs an entry in PANELS")
         expectations = [
@@ -288,7 +293,26 @@ class DashboardValuesTests(SynchronousTestCase):
             for title, truths in PANELS.items()
             for query, truth in zip(by_title[title], truths, strict=True)
         ]
-        self.check(list(all_series()), expectations)
+        self.check(input_series, expectations)
+
+    def test_each_query_returns_the_truth(self) -> None:
+        self.check_all_panels(list(all_series()))
+
+    def test_the_previous_log_of_a_daemon_does_not_count(self) -> None:
+        # A Prometheus that restarts together with the daemon does not mark the old series as stale.
+        ended = {"values": f"1x{MINUTES - 2}"}
+        previous_logs = [series("norikv_vizd_log_info", daemon, {"log": "previous"}, 1) | ended for daemon in LOGS]
+        self.check_all_panels([*previous_logs, *all_series()])
+
+    def test_a_rate_has_a_value_with_the_scrape_interval_of_the_manual(self) -> None:
+        [interval] = re.findall(r"scrape_interval: (\d+)s", (DOCS / "howto/alerts.md").read_text())
+        interval_s = int(interval)
+        scrapes = MINUTES * 60 // interval_s
+        counter = series("process_cpu_seconds_total", "a", {}, 1) | {"values": f"0+{interval_s}x{scrapes}"}
+        [query] = queries(SHORTEST_RATE_INTERVAL_S)["CPU"]
+        one_core = expectation(query, [({"job": "norikv-vizd", "instance": "a"}, 1)])
+        between_scrapes = {"eval_time": "10m1s"}
+        self.check([counter], [one_core | between_scrapes], interval_s)
 
     def test_a_daemon_that_does_not_answer_is_not_ready_and_does_not_know_the_cluster(self) -> None:
         [ready] = queries()["Ready"]
