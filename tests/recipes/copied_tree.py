@@ -7,15 +7,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.support.processes.child import Child
 from tests.support.programs import installed_file, program
+from tests.support.runner import restart_test_timeout
 from tools.page_bundle import ESBUILD, INSTALL_COMMAND
 
 __all__ = ["CopiedTree"]
 
 ROOT = Path(__file__).parents[2]
 NODE_MODULES = "tests/page/node_modules"
-TIMEOUT_S = 120
-"""The commands need seconds, but a busy machine can need much longer."""
 
 
 def _copy_tree(destination: Path) -> None:
@@ -65,23 +65,36 @@ class CopiedTree:
         (self.root / path).write_text(content.replace(before, text + before), encoding="utf-8")
 
     def run(self, *command: str) -> str:
-        """Run a command in the copy, and return its output. ``python`` is the interpreter of this process."""
+        """Run a command in the copy, and return its output. ``python`` is the interpreter of this process.
+
+        :raises TimeoutError: the command has printed nothing for the time that ``Child`` allows.
+        """
         settings = ("VIZCTL_", "VIZD_", "COLUMNS")
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(settings)}
         arguments = [sys.executable if each == "python" else each for each in command]
-        done = subprocess.run(
+        child = Child(
             arguments,
             cwd=self.root,
-            env=inherited | {"PYTHONPATH": str(self.root)},
+            env=inherited | {"PYTHONPATH": str(self.root), "PYTHONUNBUFFERED": "1"},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            timeout=TIMEOUT_S,
-            check=False,
         )
-        assert done.returncode == 0, f"{' '.join(command)}: status {done.returncode}\n{done.stdout}"
-        return done.stdout
+        output = ""
+        with child:
+            try:
+                for line in child.stdout:
+                    output += line
+                    restart_test_timeout()
+                status = child.wait()
+            except TimeoutError as error:
+                error.add_note(output)
+                raise
+            finally:
+                child.kill()
+        assert status == 0, f"{' '.join(command)}: status {status}\n{output}"
+        return output
 
     def run_tests(self, *names: str) -> None:
-        """Run tests of the copy, which have to pass."""
+        """Run tests of the copy, which have to pass. Trial prints a line for each, so the timeout is for one test."""
         self.run("python", "-m", "twisted.trial", *names)

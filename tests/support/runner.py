@@ -8,10 +8,12 @@ from typing import Any
 
 from twisted.trial.reporter import TestResult
 
-__all__ = ["TEST_TIMEOUT_S", "prepare_for_tests"]
+__all__ = ["TEST_TIMEOUT_S", "prepare_for_tests", "restart_test_timeout"]
 
 TEST_TIMEOUT_S = 600
 """If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
+_TERMINAL = os.dup(2)
+"""A copy, because the standard error may be redirected later."""
 
 
 def prepare_for_tests() -> None:
@@ -23,14 +25,17 @@ def prepare_for_tests() -> None:
     # Many tests keep large numbers of parsed events. By default the collector visits them again and again.
     gc.set_threshold(500_000, 50)
 
-    # A copy, because the standard error may be redirected later.
-    terminal = os.dup(2)
     start_test = TestResult.startTest
 
     def start_watched_test(result: TestResult, test: Any) -> None:
-        faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
+        restart_test_timeout()
         start_test(result, test)
 
     # Trial's own timeout covers only tests that return a Deferred, and it has no other hook for all tests.
     TestResult.startTest = start_watched_test
-    faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
+    restart_test_timeout()
+
+
+def restart_test_timeout() -> None:
+    """Give the running test another ``TEST_TIMEOUT_S``. A long test calls this when it has made progress."""
+    faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=_TERMINAL, exit=True)
