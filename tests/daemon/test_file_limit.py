@@ -9,7 +9,7 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 
 from tests.support.processes.child import Child
-from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
+from tests.support.processes.daemon import RUN_TWISTD, TIMEOUT_S, TWISTD, TWISTD_OPTIONS, Daemon, environment
 from vizd.daemon.file_limits import SELECT_CLIENTS
 
 _PROGRAM = """
@@ -19,6 +19,12 @@ resource.setrlimit(resource.RLIMIT_NOFILE, ({soft}, {hard}))
 print(raise_file_limit({dashboards}, {nodes}))
 print(resource.getrlimit(resource.RLIMIT_NOFILE)[0])
 """
+
+_KEEP_SILENT_CLIENTS = """
+from vizd.web import tcp_progress
+tcp_progress.INACTIVITY_TIMEOUT_S = float("inf")
+"""
+"""The test's clients answer no pings. On a slow machine, the first would be closed before the last one connects."""
 
 _UPGRADE = (
     b"GET /ws/events HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
@@ -73,21 +79,21 @@ class DaemonTests(TestCase):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
         resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 2_048), limits[1]))
-        daemon = Daemon(f"--data-dir={Path(self.mktemp()).absolute()}", twistd=[*TWISTD, "--reactor=select"])
+        twistd = [sys.executable, "-c", _KEEP_SILENT_CLIENTS + RUN_TWISTD, *TWISTD_OPTIONS, "--reactor=select"]
+        daemon = Daemon(f"--data-dir={Path(self.mktemp()).absolute()}", twistd=twistd)
         self.addCleanup(daemon.kill)
         self.assertTrue(daemon.has_said(f"limits this daemon to {SELECT_CLIENTS} WebSocket clients and nodes"))
         self.addCleanup(daemon.publisher().close)
 
-        def connect() -> socket.socket:
+        def connect(request: bytes = b"") -> socket.socket:
             client = socket.create_connection(("127.0.0.1", daemon.http_port), TIMEOUT_S)
             self.addCleanup(client.close)
+            client.sendall(request)
             return client
 
         statuses = []
         for _ in range(SELECT_CLIENTS // 16):
-            clients = [connect() for _ in range(16)]
-            for client in clients:
-                client.sendall(_UPGRADE)
+            clients = [connect(_UPGRADE) for _ in range(16)]
             statuses += [client.recv(12)[-3:] for client in clients]
         self.assertEqual((statuses.count(b"101"), statuses.count(b"503")), (SELECT_CLIENTS - 1, 1))
         for _ in range(100):  # They send nothing, and displace each other.
