@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from tests.released.names import Names
+from tests.released.names import REQUIRED, Names
 from vizd.schema.messages import client_schemas
 
 __all__ = ["breaking_changes"]
@@ -28,6 +28,8 @@ def breaking_changes(version: str, recorded: Names, current: Names) -> Iterator[
     """Yield a line for each difference that breaks the users of a release."""
     yield from _changed_names(version, recorded, current)
     yield from _new_required_fields(recorded["websocket"], current["websocket"])
+    for subject in ("http", "websocket"):
+        yield from _new_required_parameters(subject, recorded[subject], current[subject])
     # The builds before 1.0.0 are named by their commits. Enums still grew after them.
     if "." in version:
         for subject in ("http", "websocket"):
@@ -55,6 +57,15 @@ def _new_required_fields(recorded: dict[str, str], current: dict[str, str]) -> I
             yield f"websocket: {name}: is a new required field of a request"
 
 
+def _new_required_parameters(subject: str, recorded: dict[str, str], current: dict[str, str]) -> Iterator[str]:
+    """Yield a line for each parameter that a released route now requires, whether it was optional or is new."""
+    for name, detail in current.items():
+        route, _, _ = name.partition("?")
+        was_required = recorded.get(name, "").endswith(REQUIRED)
+        if route in recorded and detail.endswith(REQUIRED) and not was_required:
+            yield f"{subject}: {name}: has become a required parameter"
+
+
 def _new_answer_values(subject: str, recorded: dict[str, str], current: dict[str, str]) -> Iterator[str]:
     """Yield a line for each value that an enum of an answer has gained. A generated client refuses such an answer."""
     enums = {name.partition("=")[0] for name in recorded if "=" in name}
@@ -74,7 +85,8 @@ def _is_request(subject: str, name: str) -> bool:
 
 def _accepted(detail: str) -> set[str]:
     """Return what a client may send for a detail such as ``number or null, optional``."""
-    accepted = set(detail.removesuffix(_OPTIONAL).split(" or "))
+    types = detail.removesuffix(_OPTIONAL).removesuffix(REQUIRED)
+    accepted = set(types.split(" or "))
     if "number" in accepted:
         accepted.add("integer")
     if detail.endswith(_OPTIONAL):

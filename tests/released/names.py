@@ -23,12 +23,14 @@ from vizd.tap import Options
 from vizd.web.routes import asyncapi, openapi
 from vizd.wire.vizd_pb2 import DESCRIPTOR
 
-__all__ = ["Names", "documented", "public_names"]
+__all__ = ["REQUIRED", "Names", "documented", "public_names"]
 
 Names = dict[str, dict[str, str]]
 """By subject, then by name."""
 Named = Iterator[tuple[str, str]]
 
+REQUIRED = ", required"
+"""Follows the type of a parameter that a request must have. The parts of a path do not get it."""
 CLIENT_PAGES = [
     Path(__file__).parents[2] / "docs" / name
     for name in ("reference/client.md", "reference/http.md", "howto/python.md")
@@ -107,7 +109,8 @@ def _http(document: Any) -> Named:
             name = f"{method.upper()} {path}"
             yield name, "route"
             for each in operation["parameters"]:
-                yield from _schema(f"{name}?{each['name']}", each["schema"])
+                is_required = each["in"] != "path" and each.get("required", False)
+                yield from _parameter(f"{name}?{each['name']}", each["schema"], is_required)
             for status, response in operation["responses"].items():
                 for media, content in response.get("content", {}).items():
                     yield from _schema(f"{name} {status} {media}", content.get("schema") or content["x-item-schema"])
@@ -119,11 +122,20 @@ def _websocket(document: Any) -> Named:
     """Yield the names of the WebSocket, without the schemas that it shares with HTTP."""
     for channel in document["channels"].values():
         yield channel["address"], "route"
-        for name, schema in channel["bindings"]["ws"]["query"]["properties"].items():
-            yield from _schema(f"{channel['address']}?{name}", schema)
+        query = channel["bindings"]["ws"]["query"]
+        for name, schema in query["properties"].items():
+            is_required = name in query.get("required", ())
+            yield from _parameter(f"{channel['address']}?{name}", schema, is_required)
     schemas = document["components"]["schemas"]
     for name, message in document["components"]["messages"].items():
         yield from _schema(name, schemas[message["payload"]["$ref"].rpartition("/")[2]])
+
+
+def _parameter(name: str, schema: Any, is_required: bool) -> Named:
+    names = dict(_schema(name, schema))
+    if is_required:
+        names[name] += REQUIRED
+    yield from names.items()
 
 
 def _schema(name: str, schema: Any) -> Named:

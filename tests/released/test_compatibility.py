@@ -47,6 +47,17 @@ class CompatibilityTests(SynchronousTestCase):
         self.assertFalse(is_breaking_addition("websocket", messages, optional_list))
         self.assertFalse(is_breaking_addition("websocket", messages, {"history_end.step": "integer"}))
 
+    def test_no_parameter_of_a_released_route_may_become_required(self) -> None:
+        for subject, route in (("http", "GET /api/history"), ("websocket", "/ws/events")):
+            plain = {route: "route"}
+            optional = plain | {f"{route}?step": "integer"}
+            required = plain | {f"{route}?step": "integer, required"}
+            self.assertTrue(is_breaking_addition(subject, optional, required))
+            self.assertTrue(is_breaking_addition(subject, plain, required))
+            self.assertFalse(is_breaking_addition(subject, required, required))
+            self.assertFalse(is_breaking_addition(subject, required, optional))
+            self.assertFalse(is_breaking_addition(subject, {}, required))
+
     def test_no_name_may_be_missing(self) -> None:
         for subject, name in (*REQUESTS, *ANSWERS):
             self.assertTrue(is_break(subject, name, before="integer", now=None), name)

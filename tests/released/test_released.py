@@ -14,7 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.released.compatibility import breaking_changes
 from tests.released.log_sources import log_sources
 from tests.released.logs import keyframes_in_redis, load_redis, refuse_windows, sealed_segments
-from tests.released.names import public_names
+from tests.released.names import REQUIRED, public_names
 from tests.released.outages import notify_options, receiver_key
 from tests.released.record import FOLDER, NODES, SEALED_SEGMENTS
 from tests.support.processes.daemon import Daemon, hear_events
@@ -90,6 +90,18 @@ class NamesTests(SynchronousTestCase):
             if changed:
                 lines = "\n  ".join([f"public names of {folder.name} are missing or have changed:", *changed])
                 self.fail(f"{lines}\nA public thing that is renamed keeps its old name as an alias.")
+
+    def test_no_route_requires_a_parameter_that_its_description_calls_optional(self) -> None:
+        opened = serve_file((FOLDER / "1.5.0/incident.viz").read_bytes())
+        incident, *_ = opened.json("/api/incidents")["incidents"]
+        names = public_names()["http"]
+        parameters = [name for name in names if "?" in name]
+        routes = {name.partition("?")[0] for name in parameters}
+        routes_with_required = {name.partition("?")[0] for name in parameters if names[name].endswith(REQUIRED)}
+        for route in sorted(routes - routes_with_required):
+            path = route.removeprefix("GET ").format(id=incident["id"])
+            answer = opened.get(path)
+            self.assertEqual(answer.status, 200, (path, answer.body[:200]))
 
     def test_log_lines_keep_their_source(self) -> None:
         current = log_sources()
