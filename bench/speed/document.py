@@ -79,8 +79,8 @@ _SECTIONS = (
         "*90 s on disk* is a log with 10,000 events/s of the real mix. Its reference, *decompress and search*, unpacks"
         " the JSON of all events with zstd and counts those of one shard. *A day on disk* repeats one minute with"
         " 1,000 events/s of the real mix; its files are in the page cache. The other rows use the simulator."
-        " In the second row, the reference has a filter by one type. With a ratio below 1, that filter costs time:"
-        " most events pass it, and they have to be picked one by one.",
+        " In the second row, the reference has a filter by one type. A ratio below 1 means that reading is slower"
+        " with the filter than without it. This happens if most events pass, because they are selected one by one.",
     ),
     _Section(
         "Searching",
@@ -96,8 +96,10 @@ _SECTIONS = (
         "[`/api/storage`](http.md#storage) has the fsyncs and the *spans* of the nodes, such as flushes and"
         " compactions, and a heat map of the shards. Here, 30 nodes send 10,000 events/s of the real mix, with 35 spans"
         " a second in total. A tenth of the events are replaced by `Lsm.Operations`."
-        " The reference, an hour of `/api/history`, is 60 times the"
-        " measured time for one minute. After a large failure, the first request for a heat map takes longer.",
+        " The first row is not comparable with the CPU time per event in [Receiving](#receiving), which has another"
+        " load. The reference of the next two rows, an hour of `/api/history`, is 60 times the measured time for one"
+        " minute. It is measured again for each row, so its two values differ with the speed of the machine."
+        " After a large failure, the first request for a heat map takes longer.",
     ),
 )
 _LINE_LENGTH = 120
