@@ -3,7 +3,7 @@
     publisher = Publisher("127.0.0.1:9091", node=1, node_name="node-1")
     publisher.start()
     publisher.emit(VizEvent(ts_ms=..., swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE)))
-    publisher.close(timeout_s=5)
+    publisher.close(timeout_s=5)  # Without this, the events that are not sent yet would be lost.
 
 ``emit`` never waits. Events that the daemon does not accept fast enough are buffered. If the buffer is full, events are
 dropped, the least important ones first, and counted. After a reconnect, the publisher resends all events that the
