@@ -44,7 +44,8 @@ MAX_LISTENING_STEP_S = 1.0
 """At most this much of the time between two checks counts as silence. If more has passed, the daemon was paused, and
 first has to read what its nodes have sent in the meantime."""
 LAST_ACK_TIMEOUT_S = 2.0
-"""After a protocol error: time for the earlier events of the stream to be stored and acked before it ends."""
+"""Limits two waits at the end of a stream: in ``stop_acks``, for an ack that is being written; and after a protocol
+error, for the earlier events to be stored, so that the last ack includes them."""
 
 _CONNECTION_ERRORS = (grpc.aio.UsageError, grpc.aio.InternalError)
 """What gRPC raises for an answer to a node that is gone."""
