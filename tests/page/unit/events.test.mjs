@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { MEASURES } from "../../../vizd/page/data/measures.js";
 import { historyCommand } from "../../../vizd/page/events/command.js";
-import { parseTerms, queryOf, withChoice, withKindOf } from "../../../vizd/page/events/filter.js";
+import { STOP_WORD, parseTerms, queryOf, withChoice, withKindOf } from "../../../vizd/page/events/filter.js";
 import { KINDS, kindsOf } from "../../../vizd/page/events/kinds.js";
 import { LIVE_ROWS, LiveRows } from "../../../vizd/page/events/live-rows.js";
 import { KEPT_ROWS, LogRows } from "../../../vizd/page/events/log-rows.js";
 import { hintOf } from "../../../vizd/page/events/notes.js";
 import { findRow, placeOfId, rowsOfBatch } from "../../../vizd/page/events/rows.js";
+import { laneName } from "../../../vizd/page/storage/words.js";
+import { EVENT_TYPES } from "../../../vizd/page/text/event-texts.js";
 import { elected, lsm } from "./daemon-data.mjs";
 
 const NODES = [
@@ -34,7 +37,7 @@ test("the words of each kind's name and fixed text find it, alone and together",
   for (const kind of KINDS) {
     const fixed = [...kind.text, ...(kind.value ?? [])].filter((part) => typeof part === "string").join(" ");
     const name = kind.name.replace(/\.?(?=[A-Z])/g, " ");
-    const words = `${name} ${fixed}`.match(/[a-z]\w*/gi);
+    const words = `${name} ${fixed}`.match(/[a-z]\w*/gi).filter((word) => !STOP_WORD.test(word));
     for (const text of [name, `${name} ${fixed}`, ...words, ...words.map((word) => word.slice(0, 3))]) {
       const message = `“${text}” for ${kind.name}`;
       assert.ok(
@@ -60,6 +63,54 @@ test("neighbouring words select the kinds that have them all; a comma, or no com
   };
   for (const [text, types] of Object.entries(expected)) assert.equal(query(text).types, types, text);
   assert.equal(query("writes 5").nodes, "5");
+});
+
+test("articles, prepositions and conjunctions select nothing and narrow nothing", () => {
+  const sameAs = {
+    "elections of shard 10": "elections shard 10",
+    "A stall on node 3": "stall node 3",
+    "the votes for shard 1": "votes shard 1",
+    "elected as leader": "Raft.LeaderElected",
+    "L0 in s4": "L0 s4",
+    "watched at": "watched",
+    "votes and elections": "votes, elections",
+    "stall or L0": "stall, L0",
+    "-the stalls": "-stalls",
+    "of for and": "",
+  };
+  for (const [text, plain] of Object.entries(sameAs)) assert.deepEqual(query(text), query(plain), text);
+  assert.equal(parseTerms("without Wal", NODES)[0].field, undefined);
+});
+
+test("such a word counts within a quote from a row, and as the name of a node", () => {
+  assert.equal(query("seen as leader").types, "Watch.Leads");
+  for (const text of ["not ended after 5 s", "after 5 s"]) assert.deepEqual(query(text), query("Lsm.WritesOverdue"));
+  const terms = parseTerms("stall on a", [{ id: 7, name: "a", label: "a" }]);
+  assert.deepEqual(queryOf(terms, true), { types: "Lsm.L0Stall", nodes: "7", shards: "" });
+});
+
+test("the titles of lanes, types and plots find their events", () => {
+  const expected = [
+    [laneName({ kind: "fsync" }), "Wal.Fsync"],
+    [laneName({ kind: "flush" }), "Lsm.FlushTriggered,Lsm.FlushStart,Lsm.FlushComplete"],
+    [laneName({ kind: "compaction", level: 0 }), "Compaction"],
+    [laneName({ kind: "compaction", level: 2 }), "Compaction"],
+    [laneName({ kind: "stall" }), "Lsm.L0Stall"],
+    [laneName({ kind: "roll" }), "Wal.SegmentRoll"],
+    [laneName({ kind: "election" }), "Raft.LeaderElected"],
+    ...Object.entries(EVENT_TYPES).map(([type, { title }]) => [title, type]),
+    [MEASURES.p99.title, "Wal.Fsync"],
+    [MEASURES.pressure.title, "Lsm.WritePressureUpdate"],
+    [MEASURES.free.title, "Lsm.DiskProbe"],
+    [MEASURES.engineWrites.title, "Lsm.Operations"],
+    [MEASURES.engineReads.title, "Lsm.Operations"],
+    [MEASURES.latency.title, "Requests"],
+  ];
+  for (const [title, types] of expected) {
+    assert.deepEqual(query(`${title} on node 3`), { types, nodes: "3", shards: "" }, title);
+    assert.equal(query(`-${title}`).types, `-${types.replaceAll(",", ",-")}`, title);
+  }
+  assert.equal(hintOf(parseTerms("Compactions L2", NODES)), "All levels match. The table does not search values.");
 });
 
 test("a minus covers the next words only if they are in the order of a row", () => {

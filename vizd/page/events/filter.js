@@ -6,15 +6,22 @@
  */
 import { fieldsOf } from "../text/describe.js";
 import { EVENT_TYPES } from "../text/event-texts.js";
-import { KINDS, hasInName, kindName, kindsOf, kindsWithOrder, kindsWithPair, kindsWithWord } from "./kinds.js";
+import { KINDS, TITLES, hasInName, kindName, kindsOf, kindsWithOrder, kindsWithPair, kindsWithWord } from "./kinds.js";
 
 /** @type {EventFilter} */
 export const DEFAULT_FILTER = { text: "", hasGauges: false };
 /** @type {EventFilter} */
 export const NO_FILTER = { text: "", hasGauges: true };
 
-/** `node 3` and `shard 7` count as one word. */
-const WORD = /-?\b(?:node|shard) \d+\b|[^\s,]+/gi;
+/** The titles with several words. */
+const LONG_TITLES = TITLES.map(([pattern]) => pattern).filter((pattern) => pattern.includes(" "));
+/** `node 3`, `shard 7` and a title count as one word. */
+const WORD = new RegExp(String.raw`-?\b(?:(?:node|shard) \d+|${LONG_TITLES.join("|")})\b|[^\s,]+`, "gi");
+/** `and` and `or` separate terms as a comma does. */
+const SEPARATOR = /,|\s(?:and|or)\s/i;
+/** Articles, prepositions and conjunctions. `without`, `except` and `but` are refused: ignoring them inverts a filter. */
+export const STOP_WORD =
+  /^(a|an|the|about|across|after|as|at|before|between|by|during|for|from|in|into|of|on|per|since|to|until|with|and|or|when|while)$/i;
 /** `s7`, `shard7`, `shard-7` or `shard 7`. */
 const SHARD = /^s(?:hard)?[- ]?(\d{1,10})$/;
 /** `3`, `n3` or `node 3`. */
@@ -26,15 +33,30 @@ const NODE = /^(?:n|node )?(\d{1,10})$/;
  * @returns {{word: string, isExcluded: boolean, field?: string, values?: any[]}[]}
  */
 export function parseTerms(text, nodes) {
-  return text.split(",").flatMap((part) => {
+  return text.split(SEPARATOR).flatMap((part) => {
     const terms = [];
-    for (const word of part.match(WORD) ?? []) {
+    for (const word of searchWords(part, nodes)) {
       const term = termOf(word, nodes);
       const phrase = joined(terms.at(-1), term);
       if (phrase) terms.pop();
       terms.push(phrase ?? term);
     }
     return terms;
+  });
+}
+
+/** The words of a text, without its stop words. */
+function searchWords(text, nodes) {
+  // In `-the stalls`, the minus belongs to the stalls.
+  const words = text.replace(/(?<!\S)-the\s+/gi, "-").match(WORD) ?? [];
+  const names = words.map((word) => word.toLowerCase().replace(/^-/, ""));
+  return words.filter((word, index) => {
+    const name = names[index];
+    if (!STOP_WORD.test(word) || findNode(name, nodes) !== undefined) return true;
+    // Within a quote from a row, it counts: `seen as leader` must not find "seen open, not leader".
+    const withNext = kindsWithPair(name, names[index + 1] ?? "");
+    if (index === 0) return withNext.length > 0;
+    return kindsWithPair(names[index - 1], name).some((kind) => withNext.includes(kind));
   });
 }
 
@@ -79,6 +101,8 @@ function meaningOf(name, nodes) {
   if (node !== undefined) return { field: "nodes", values: [node] };
   const shard = SHARD.exec(name);
   if (shard) return { field: "shards", values: [Number(shard[1])] };
+  const [, titled] = TITLES.find(([pattern]) => new RegExp(`^${pattern}$`, "i").test(name)) ?? [];
+  if (titled) return { field: "types", values: [titled] };
   // A word that is copied from a row can have a colon.
   const similar = kindsWithWord(name.replace(/:$/, ""));
   return similar.length ? { field: "types", values: similar.map((kind) => kind.name) } : {};

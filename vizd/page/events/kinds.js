@@ -12,6 +12,18 @@ export const KINDS = Object.entries(EVENT_TYPES).flatMap(([type, { kinds }]) =>
   }),
 );
 
+/** The titles of types, lanes and plots that the words of their kinds do not find: a pattern, and its type or kind. */
+export const TITLES = [
+  ...Object.entries(EVENT_TYPES).map(([type, { title }]) => [title, type]),
+  ["compactions? L[0-9]+", "Compaction"],
+  ["write stalls?", "Lsm.L0Stall"],
+  ["elections? won", "Raft.LeaderElected"],
+  ["fsync p99", "Wal.Fsync"],
+  ["space", "Lsm.DiskProbe"],
+  ["(?:reads|writes)/s", "Lsm.Operations"],
+  ["mean latency", "Requests"],
+];
+
 /** The words of a kind's name, fixed text and topic, in this order and in lower case. */
 function wordsOf(name, { text, value = [], topic = "" }) {
   const nameParts = name.split(/(?=[A-Z])/);
@@ -24,7 +36,7 @@ function wordsOf(name, { text, value = [], topic = "" }) {
 export const kindsOf = (name) => KINDS.filter((kind) => kind.name === name || kind.type === name);
 
 /** A word without the ending of its plural. `ms` is no plural. */
-const stemOf = (typed) => (typed.length > 2 ? typed.replace(/s$/, "") : typed);
+const stemOf = (typed) => (typed.length > 2 ? typed.replace(/(?<=sh)es$|s$/, "") : typed);
 
 /** The index of the first word of a kind that begins with `typed`, or -1. */
 const positionIn = (kind, typed) => kind.words.findIndex((word) => word.startsWith(stemOf(typed)));

@@ -35,6 +35,7 @@ export function hintOf(terms) {
   if (terms.some((term) => term.word.toLowerCase() === "not")) {
     return "“not” selects the rows with this word. A minus leaves something out, as in -Wal.";
   }
+  if (terms.some((term) => /compactions? L\d/i.test(term.word))) return `All levels match. ${NO_VALUES}`;
   // In `term 2`, the number looks like a value.
   const number = terms.find((term, index) => isBareNumber(term) && terms[index - 1]?.field === "types");
   return number ? numberText(number) : "";
