@@ -170,6 +170,13 @@ class KnownLogTests(PageTestCase):
         table.page.visit(link.replace(second.id, f"{second.id}7"))
         table.page.wait_for("it says so", lambda: "does not have the event" in table.status)
 
+    def test_the_link_of_an_expired_row_keeps_its_filter_and_hides_the_gauges(self) -> None:
+        table = self.open_table(f"&filter=n2&event={self.log.from_ms - 60_000}-abc", second=-60)
+        table.page.wait_for("it says so", lambda: "does not have the event" in table.status)
+        self.assertEqual({(row.node, row.kind) for row in table.loaded_rows() if row.kind}, {("node 2", "Lsm.L0Stall")})
+        table.page.wait_for("the URL has no row", lambda: not table.parameter("event"))
+        self.assertEqual((table.parameter("filter"), table.parameter("gauges")), ("n2", ""))
+
     def test_an_empty_table_says_why_and_a_clicked_gauge_stays_and_only_stalls_are_warnings(self) -> None:
         table = self.open_table("&filter=Wal", second=250)
         page = table.page

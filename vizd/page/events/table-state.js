@@ -27,6 +27,8 @@ export class TableState {
   /** @type {(filter: EventFilter) => void} It is called at once, because the user can type before the next frame. */
   onFilter;
   #parsed = new Memo();
+  /** The filter of a link, while its event is searched without it. */
+  #linkedFilter = DEFAULT_FILTER;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -189,10 +191,11 @@ export class TableState {
       place.arriveIn(rows);
     } else if (this.filter !== NO_FILTER) {
       // The filter of the link may hide its event.
+      this.#linkedFilter = this.filter;
       this.setFilter(NO_FILTER);
     } else {
       place.moveTo("lost", page.time.instant);
-      page.invalidate();
+      this.setFilter(this.#linkedFilter);
     }
   }
 }
