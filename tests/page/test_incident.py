@@ -1,5 +1,6 @@
 """The page of a cluster with a dead node: what an operator looks for, with unusual browsers, windows and proxies."""
 
+import re
 from urllib.parse import parse_qs, urlsplit
 
 from selenium.webdriver import ActionChains
@@ -104,6 +105,36 @@ class EventTests(DeadNodeCase):
         page.shown(".step button").click()
         page.shown(".step .more").click()
         self.assertEqual(({row.node for row in table.loaded_rows()}, page.mode), ({"node 3"}, "past"))
+
+    def test_the_step_of_a_death_shows_the_dead_node_and_its_events_begin_at_its_own_time(self) -> None:
+        page = self.open_incident()
+        table = EventTable(page)
+        text = "Swim confirmed node 3 as dead."
+        (step,) = page.wait_for("it is listed", lambda: [each for each in page.find(".step") if text in each.text])
+        step.click()
+        self.wait_for_past_death(page)
+        self.assertEqual(page.text(".step[aria-current=time] .text"), text)
+        page.press("e")
+        self.assertEqual({row.node for row in table.loaded_rows()}, {"node 3"})
+        incidents = page.run("return fetch('api/incidents').then(response => response.json())")["incidents"]
+        (at_ms,) = (each["at_ms"] for incident in incidents for each in incident["steps"] if each["text"] == text)
+        self.assertEqual(table.parameter("at"), str(at_ms))
+        page.press(Keys.ESCAPE)
+        self.wait_for_past_death(page)
+
+    def test_the_row_of_a_death_and_its_link_show_the_dead_node(self) -> None:
+        page = self.open_incident()
+        page.press("e")
+        table = EventTable(page)
+        (row,) = (each for each in table.loaded_rows() if each.kind == "Swim.Confirm")
+        table.cell(row, "time").click()
+        self.wait_for_past_death(page)
+        page.wait_for("the row has a link", lambda: table.parameter("event"))
+        page.driver.refresh()
+        self.wait_for_past_death(page)
+
+    def wait_for_past_death(self, page: Page) -> None:
+        page.wait_for("the node is dead", lambda: re.match("At .*Node 3 died", page.part("headline")))
 
 
 class DetailTests(DeadNodeCase):

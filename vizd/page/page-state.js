@@ -4,7 +4,7 @@
  *
  * The buffer is the time that the daemon's log covers. The story is the side of the page that tells what has happened.
  */
-import { worstOf } from "./data/incidents.js";
+import { isSameStep, worstOf } from "./data/incidents.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
 import { answered } from "./net/api.js";
@@ -61,6 +61,8 @@ export class PageState {
   /** The node and the step of an incident that the pointer is at. */
   pointedNode;
   pointedStep;
+  /** The last `step` that the user has gone to, and `knownAt`, the time at which the daemon knew it. */
+  visit;
   /** @type {import("./net/live-stream.js").LiveStream} */
   liveStream;
 
@@ -219,6 +221,15 @@ export class PageState {
     if (summary?.severity) found ??= incidentsThen.find((incident) => incident.open);
     if (!found) return undefined;
     return incidents.get(found.id) ?? found;
+  }
+
+  /** The step of the incident that the page is at; undefined: it is at none. */
+  get step() {
+    const { visit, time } = this;
+    const steps = this.incident?.steps ?? [];
+    const isAtVisit = visit && [visit.step.at_ms, visit.knownAt].includes(time.instant);
+    const visited = isAtVisit ? steps.find((step) => isSameStep(step, visit.step)) : undefined;
+    return visited ?? steps.findLast((step) => step.at_ms === time.instant);
   }
 
   /** Whether the buffer begins about an hour before `at`, or earlier. One of 60 minutes never has a whole hour more. */

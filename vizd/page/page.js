@@ -5,7 +5,7 @@
  * in `frame/`, the plots in `nodes/`, the `shards/` or their `storage/`, and beside them the `story/`, which tells what
  * has happened. The table of `events/` opens over them.
  */
-import { endOf, lasts, neighbour } from "./data/incidents.js";
+import { endOf, isSameStep, lasts, neighbour } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
 import { subjectText } from "./events/subject.js";
 import { TableState } from "./events/table-state.js";
@@ -105,6 +105,7 @@ export class Page extends PageState {
     const open = () => {
       this.events.setFilter(filter ?? ofSubject);
       this.#open({ node, secondNode, shard, hasEvents: true });
+      if (this.step) this.goToStep(this.step);
     };
     if (hasEvents) open();
     else this.url.addEntry(open);
@@ -183,17 +184,34 @@ export class Page extends PageState {
 
   /** As `toIncident`, for the steps of the shown incident. Beyond its steps, go to the neighbouring incident. */
   toStep(sign) {
-    const at = this.time.at;
+    const at = this.step?.at_ms ?? this.time.at;
     const steps = (this.incident?.steps ?? []).filter((step) => (step.at_ms - at) * sign > 0);
     const next = sortedBy(steps, (step) => step.at_ms * sign)[0];
     if (next) this.goToStep(next);
     else this.toIncident(sign);
   }
 
-  /** Show the time of a step. Its incident stays selected, also if the daemon had not opened it at that time. */
-  goToStep(step) {
-    this.selection.incident = this.incident?.id;
-    this.goTo(step.at_ms);
+  /** Go to the time of a step, and from there to the first time at which the daemon knew it. */
+  async goToStep(step) {
+    // The visit of the same step stays, so that Back from its events finds the step again.
+    if (!this.visit || !isSameStep(this.visit.step, step)) this.visit = { step, knownAt: step.at_ms };
+    this.#goWithIncident(step.at_ms);
+    // The events of a step are at its own time.
+    if (this.selection.hasEvents || this.isBeforeBuffer) return;
+    const { visit } = this;
+    const knownAt = await this.fetches.past.timeWith(step);
+    const hasMovedOn = this.visit !== visit || this.time.instant !== step.at_ms || this.selection.hasEvents;
+    if (hasMovedOn) return;
+    this.#goWithIncident(knownAt);
+    visit.knownAt = this.time.instant;
+  }
+
+  /** Go to a time. The shown incident stays selected, also if it was not open at that time. */
+  #goWithIncident(at) {
+    const incident = this.incident?.id;
+    this.goTo(at);
+    this.selection.incident = incident;
+    this.url.updateSoon();
   }
 
   pointAtNode(node) {
@@ -280,9 +298,14 @@ export class Page extends PageState {
 
   /** Esc: close what is open in the story. If nothing is, go back to the present. */
   close() {
-    if (this.selection.hasEvents) this.url.addEntry(() => this.#open({ ...this.selection, hasEvents: undefined }));
+    if (this.selection.hasEvents) this.url.addEntry(() => this.#closeEvents());
     else if (this.hasPanel) this.#open({});
     else this.goLive();
+  }
+
+  #closeEvents() {
+    this.#open({ ...this.selection, hasEvents: undefined });
+    if (this.step && !this.events.row) this.goToStep(this.step);
   }
 
   /** Back or Forward has changed the URL without loading the page again. It names no time if its view is live. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { LogReader } from "../../../vizd/page/events/log-reader.js";
+import { TableState } from "../../../vizd/page/events/table-state.js";
 import { PastFetch } from "../../../vizd/page/net/past-fetch.js";
 import { Latest } from "../../../vizd/page/net/requests.js";
 import { StorageFetch } from "../../../vizd/page/net/storage-fetch.js";
@@ -78,6 +79,7 @@ test("a failed request does not leave the reachability of another time, and is r
     return Response.json({ sides }, { status });
   };
   const page = livePage();
+  page.events = new TableState(page);
   const past = new PastFetch(page);
   page.time.goTo(BASE - 50_000);
   await past.fetch();

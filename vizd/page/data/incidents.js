@@ -26,6 +26,9 @@ function hasWords({ title, rest, steps }, words) {
 /** Whether its problems last. The daemon keeps an incident open for a while after they have ended. */
 export const lasts = ({ open, steps }) => open && steps.some((step) => !step.over);
 
+/** Steps have no id, and each version of an incident has its own objects. */
+export const isSameStep = (one, other) => one.at_ms === other.at_ms && one.text === other.text;
+
 /** The worst one that lasts: the one that has the `title` of the summary, else the most severe, then the newest. */
 export function worstOf(incidents, title) {
   const order = (one, other) =>

@@ -6,10 +6,9 @@ const MAX_NAMED = 100;
 
 /** The text of the filter for what `page` shows; undefined if it shows no subject. */
 export function subjectText(/** @type {import("../page-state.js").PageState} */ page) {
-  const { selection, openNodes, incident, time, nodeLabels } = page;
+  const { selection, openNodes, step, nodeLabels } = page;
   if (openNodes.length) return textOf("nodes", openNodes, nodeLabels.nodes);
   if (selection.shard !== undefined) return textOf("shards", [selection.shard], nodeLabels.nodes);
-  const step = incident?.steps.findLast((each) => each.at_ms === time.instant);
   return step && stepText(step, nodeLabels.nodes);
 }
 

@@ -45,6 +45,12 @@ export class TableState {
     return this.terms.find((term) => !term.field)?.word;
   }
 
+  /** The row of an event that has set the time of the page; undefined if none has. */
+  get row() {
+    const target = /** @type {Row} */ (this.place.target);
+    return target?.event && this.place.instant === this.page.time.instant ? target : undefined;
+  }
+
   /** Whether the rows are not yet those of the filter and the place. */
   get isLoading() {
     const { source, place } = this;

@@ -87,7 +87,8 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
   }
   if (severity) second.push(...countsText(summary));
 
-  const at = time.isLive ? "" : `At ${formatClock(time.at)}: `;
+  // At a row of the table, the summary can be later than the event.
+  const at = time.isLive ? "" : `At ${formatClock(Math.max(time.at, page.judgedAt))}: `;
   return { symbol: symbolOf(summary, own), at, first: title, rest, affectsUsers, second, outage };
 }
 

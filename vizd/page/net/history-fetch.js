@@ -60,6 +60,8 @@ export class HistoryFetch {
     const state = batches[0] && (await get("api/state", { at: batches[0].window_end, types: "shard" }));
     page.store.replaceHistory(await this.#caughtUp(cluster), state?.events ?? [], batches);
     page.hasHistory = true;
+    // The answer for a row of the table depends on the verdicts.
+    if (page.events.row) page.fetches.past.fetch();
     page.changed();
   }
 

@@ -1,9 +1,13 @@
 /** Fetches the summary, the incidents and the reachability of the shown time, while that is in the past. */
+import { isSameStep } from "../data/incidents.js";
+import { cellsOf } from "../events/cells.js";
+import { STORED_WITHIN_MS, firstAnswer } from "./first-answer.js";
 import { Latest } from "./requests.js";
 
 export class PastFetch {
   #incidentsRequest = new Latest();
   #reachabilityRequest = new Latest();
+  #stepRequest = new Latest();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -20,15 +24,43 @@ export class PastFetch {
     const { time } = page;
     if (time.isLive || !time.isKnown) return;
     const at = time.atParameter;
-    const answer = await this.#incidentsRequest.ask("api/incidents", { at });
+    const { row } = page.events;
+    const answer = await (row ? this.#answerWith(row) : this.#incidentsRequest.ask("api/incidents", { at }));
     if (!answer || time.isLive) return;
     // The last reachability stays until the new one arrives, so that its table does not flicker.
-    page.pastAnswer = { at, ...answer, reachability: page.pastAnswer?.reachability };
+    page.pastAnswer = { ...answer, at, reachability: page.pastAnswer?.reachability };
     page.changed();
 
     const isPartitioned = answer.incidents.some((incident) => incident.sides.length);
-    if (isPartitioned) await this.#fetchReachability(at);
+    if (isPartitioned) await this.#fetchReachability(answer.at ?? at);
     else this.#reachabilityRequest.cancel();
+  }
+
+  /** The first answer with the verdicts that the node and the shard of a row have after its window. */
+  #answerWith(/** @type {Row} */ row) {
+    const { store, nodeLabels } = this.page;
+    const history = store.clusterHistory;
+    const { node, shard } = cellsOf(row, (id, publisher) => nodeLabels.nameOf(id, publisher));
+    const from = Math.max(row.at, row.end);
+    const verdicts = [history.verdict(node, from), history.leadership(shard, from), history.writes(shard, from)];
+    const changes = verdicts.filter((verdict) => verdict?.at > row.start);
+    const isWanted = ({ summary }) => changes.every((change) => change.at <= summary.at_ms);
+    return firstAnswer(this.#incidentsRequest, { from, to: from + STORED_WITHIN_MS, isWanted });
+  }
+
+  /** The first time at which the daemon knew a step; the time of the step if that is not found. */
+  async timeWith(step) {
+    const from = step.at_ms;
+    const stepsOf = (answer) => answer.incidents.flatMap((incident) => incident.steps);
+    const stepIn = (answer) => stepsOf(answer).find((each) => isSameStep(each, step));
+    const search = { from, to: this.page.time.now, isWanted: stepIn, query: { from, to: from } };
+    const answer = await firstAnswer(this.#stepRequest, search);
+    if (!answer) return from;
+    if (!stepIn(answer)?.over) return answer.at;
+    // A short outage can get its step only together with that of its end. It is then shown just before it ends.
+    const newSteps = stepsOf(answer).filter((each) => each.at_ms > Math.max(from, answer.at - STORED_WITHIN_MS));
+    const end = newSteps.find((each) => JSON.stringify(each.subject) === JSON.stringify(step.subject));
+    return end ? end.at_ms - 1 : answer.at;
   }
 
   async #fetchReachability(at) {

@@ -1,4 +1,4 @@
-/** The numbered steps of an incident. A click on a step goes to its time, and pointing at it marks it in the plots. */
+/** The numbered steps of an incident. A click on a step goes to it, and pointing at it marks it in the plots. */
 import { colourOf } from "../data/stake.js";
 import { stepText } from "../events/subject.js";
 import { formatTenths } from "../text/clocks.js";
@@ -44,7 +44,7 @@ export class Steps {
     setHidden(this.swim, !shown.some(({ step }) => step.text.includes("Swim")));
     // While live, `instant` is undefined, so no step is the current one, and none is later.
     const { instant } = page.time;
-    const current = incident.steps.findLast((step) => step.at_ms <= instant);
+    const current = page.step ?? incident.steps.findLast((step) => step.at_ms <= instant);
     showEach(this.list, shown, this.#createRow.bind(this), (row, { step, number }) => {
       const [badge, button, text, events] = row.children;
       const time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
@@ -84,8 +84,8 @@ export class Steps {
     for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));
     return onClick(row, ({ target }) => {
       const { step } = currentItem();
-      page.goToStep(step);
       if (target === events) page.openEvents({ text: stepText(step, page.nodeLabels.nodes), hasGauges: false });
+      page.goToStep(step);
     });
   }
 }

@@ -1,0 +1,64 @@
+/** At which time the page shows the cluster for a step, and for a row of the table. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { rowsOfBatch } from "../../../vizd/page/events/rows.js";
+import { PastFetch } from "../../../vizd/page/net/past-fetch.js";
+import { PageState } from "../../../vizd/page/page-state.js";
+
+globalThis.document = { baseURI: "http://127.0.0.1/" };
+
+/** A page whose daemon has these versions of an incident, each `[since when, ...steps]`. */
+function pageWith(...versions) {
+  globalThis.fetch = async ({ searchParams }) => {
+    const [at_ms, ...steps] = versions.findLast(([since]) => since <= Number(searchParams.get("at"))) ?? [0];
+    return Response.json({ summary: { at_ms }, incidents: [{ steps, sides: [] }] });
+  };
+  const page = new PageState();
+  page.time.synchronize(3_600_000, performance.now());
+  return page;
+}
+
+const step = (at_ms, text, over = false) => ({ at_ms, text, over, subject: { shard: 20 } });
+
+async function assertShownFrom(page, wanted, expected) {
+  const at = await new PastFetch(page).timeWith(wanted);
+  assert.ok(at >= expected && at <= expected + 100, `${at} for ${expected}`);
+}
+
+test("a problem and a recovery are shown as soon as the daemon knew them, however late that was", async () => {
+  for (const each of [step(5_000, "Writes began to fail."), step(5_000, "Writes succeed again.", true)]) {
+    for (const knownAt of [5_000, 5_064, 5_779, 15_000, 74_000]) {
+      await assertShownFrom(pageWith([knownAt, each]), each, knownAt);
+    }
+  }
+});
+
+test("a step about several nodes is shown when it has all of them", async () => {
+  const both = step(5_000, "Nodes 2 and 3 disconnected.");
+  await assertShownFrom(pageWith([5_500, step(5_000, "Node 2 disconnected.")], [6_100, both]), both, 6_100);
+});
+
+test("an outage that got its step when it ended is shown before its end", async () => {
+  const outage = step(5_000, "Shard 20 was without a leader.", true);
+  const page = pageWith([8_900, outage, step(8_600, "Shard 20 takes writes again.", true)]);
+  assert.equal(await new PastFetch(page).timeWith(outage), 8_599);
+});
+
+test("a step that no answer has is shown at its own time", async () => {
+  assert.equal(await new PastFetch(pageWith()).timeWith(step(5_000, "Node 2 left.")), 5_000);
+});
+
+test("a row gets the first summary with the verdict of its window, and no later one if it changed nothing", async () => {
+  const page = Object.assign(pageWith([4_900], [5_700], [6_500]), { changed() {} });
+  page.store.clusterHistory.addStatus({ node: 3, verdict: "dead", changed_ms: 5_050 });
+  page.time.goTo(5_010);
+  const judgedAt = async (node) => {
+    const event = { ts: 5_010, node: 1, event: { type: "Swim", data: { node, kind: "Confirm" } } };
+    const [row] = rowsOfBatch({ window_start: 5_000, window_end: 5_050, events: [event] });
+    page.events = { row };
+    await new PastFetch(page).fetch();
+    return page.judgedAt;
+  };
+  assert.deepEqual([await judgedAt(3), await judgedAt(2), page.time.instant], [5_700, 4_900, 5_010]);
+});
