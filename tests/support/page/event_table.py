@@ -1,12 +1,13 @@
 """Reads and scrolls the table of events of a page in Chromium."""
 
+from functools import partial
 from typing import NamedTuple
 
 from selenium.webdriver import Keys
 from selenium.webdriver.remote.webelement import WebElement
 
 from tests.support.page.chromium import Page
-from tests.support.page.content import PATIENCE_S
+from tests.support.runner import restart_test_timeout
 
 __all__ = ["EventTable", "Row"]
 
@@ -31,28 +32,25 @@ await frame();
 const isLoaded = scroller.offsetHeight && scroller.querySelector("[aria-busy=false]");
 return isLoaded ? [rows().map(read)] : null;
 """
-_SCROLL_THROUGH = """
-const [sign, most] = arguments;
+_SCROLL_ON = """
+const [sign, lastId] = arguments;
 const edge = scroller.querySelector(sign < 0 ? ".above" : ".below");
-const seen = [];
-let jumps = 0;
-while (seen.length < most) {
-    const visible = rows().filter(isVisible);
-    if (sign < 0) visible.reverse();
-    // Consecutive views overlap. If they do not, or if rows are repeated, the result shows it.
-    const overlap = visible.findIndex(row => row.dataset.id === seen.at(-1)?.[0]);
-    seen.push(...visible.slice(overlap + 1).map(read));
-    const isEdgeInView = boxOf(edge).top >= boxOf(scroller).top && boxOf(edge).top < boxOf(scroller).bottom;
-    if (isEdgeInView && edge.textContent.startsWith("The ")) break;
-    scroller.scrollTop += sign * (scroller.clientHeight - 100);
-    const watched = visible.at(-1);
-    const top = boxOf(watched).top;
-    await frame();
-    await frame();
-    if (Math.abs(boxOf(watched).top - top) > 1) jumps++;
-}
-return [seen, jumps];
+const visible = rows().filter(isVisible);
+if (sign < 0) visible.reverse();
+// Consecutive views overlap. If they do not, or if rows are repeated, the result shows it.
+const overlap = visible.findIndex(row => row.dataset.id === lastId);
+const newRows = visible.slice(overlap + 1).map(read);
+const isEdgeInView = boxOf(edge).top >= boxOf(scroller).top && boxOf(edge).top < boxOf(scroller).bottom;
+if (isEdgeInView && edge.textContent.startsWith("The ")) return [newRows, true];
+scroller.scrollTop += sign * (scroller.clientHeight - 100);
+const watched = visible.at(-1);
+const top = boxOf(watched).top;
+await frame();
+await frame();
+if (Math.abs(boxOf(watched).top - top) > 1) throw new Error(`the row ${watched.dataset.id} has jumped`);
+return newRows.length ? [newRows, false] : null;
 """
+"""Scrolls by one screen. Returns the new rows that were in view, and whether they are the last; null without any."""
 
 
 class Row(NamedTuple):
@@ -124,16 +122,25 @@ class EventTable:
         """Scroll down, or up if ``pixels`` is negative."""
         self.page.run(f"{_FUNCTIONS} scroller.scrollTop += arguments[0]", pixels)
 
-    def scroll_through(self, *, is_up: bool, most: int = 1_000_000) -> list[Row]:
+    def scroll_through(self, *, is_up: bool) -> list[Row]:
         """Scroll screen by screen to an end of the log, and return the rows in the order in which they came into view.
 
-        :param most: stop after this many rows.
-        :raises AssertionError: a row has moved by itself.
+        Only the wait for each screen has a time limit, so a slow machine may take as long as it needs.
+
+        :raises AssertionError: no further row comes into view, or one comes twice.
+        :raises JavascriptException: a row has moved by itself.
         """
-        self.page.driver.set_script_timeout(5 * PATIENCE_S)
-        rows, jumps = self._run_async(_SCROLL_THROUGH, -1 if is_up else 1, most)
-        assert jumps == 0, f"the rows have jumped {jumps} times"
-        return [Row(*each) for each in rows]
+        sign = -1 if is_up else 1
+        seen: list[Row] = []
+        is_at_end = False
+        while not is_at_end:
+            last_id = seen[-1].id if seen else None
+            scroll_on = partial(self._run_async, _SCROLL_ON, sign, last_id)
+            new_rows, is_at_end = self.page.wait_for(f"a row follows the first {len(seen)}", scroll_on)
+            seen += [Row(*each) for each in new_rows]
+            assert len({row.id for row in seen}) == len(seen), f"a row after {last_id} has been in view before"
+            restart_test_timeout()
+        return seen
 
     def _run_async(self, script: str, *arguments: object) -> list:
         return self.page.run(f"return (async () => {{ {_FUNCTIONS} {script} }})()", *arguments)
