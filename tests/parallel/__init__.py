@@ -54,6 +54,7 @@ SHARED_GROUPS = (
         "tests.page.test_watched",
         "tests.page.test_archive",
         "tests.page.test_file",
+        "tests.page.test_browser",
     ),
     (
         "tests.diagnosis.verdicts.test_real_clusters",

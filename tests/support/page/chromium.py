@@ -9,7 +9,8 @@ import base64
 import functools
 import os
 import tempfile
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,7 @@ from selenium.common import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.remote.webelement import WebElement
 
-from tests.support.page.content import NOTE_FIRST_DATA, PageContent
+from tests.support.page.content import NOTE_FIRST_DATA, PATIENCE_S, PageContent
 from tests.support.page.random_delays import DELAY_AT_RANDOM
 from tests.support.programs import program
 
@@ -63,7 +64,22 @@ def _driver() -> webdriver.Chrome:
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     driver = webdriver.Chrome(options=options, service=service)
     atexit.register(driver.quit)
+    # Selenium waits 120 s for an answer. A longer command would go on, and block those of the next test.
+    driver.set_script_timeout(PATIENCE_S)
+    driver.set_page_load_timeout(PATIENCE_S)
     return driver
+
+
+@contextmanager
+def _replaced_after_error(driver: webdriver.Chrome) -> Iterator[None]:
+    """End the browser if the block fails, because its state is then unknown. The next page starts another."""
+    try:
+        yield
+    except Exception:
+        _driver.cache_clear()
+        atexit.unregister(driver.quit)
+        driver.quit()
+        raise
 
 
 class Page(PageContent):
@@ -134,8 +150,11 @@ class Page(PageContent):
 
     def close(self) -> None:
         """See ``PageContent``."""
-        self.driver.close()
-        self.driver.switch_to.window(self._home)
+        with _replaced_after_error(self.driver):
+            # A test that has failed may still hold a key or a button.
+            webdriver.ActionChains(self.driver).reset_actions()
+            self.driver.close()
+            self.driver.switch_to.window(self._home)
 
 
 def open_page(url: str, width: int = 1440, height: int = 900, scheme: str = "dark") -> Page:
@@ -143,6 +162,7 @@ def open_page(url: str, width: int = 1440, height: int = 900, scheme: str = "dar
 
     :param scheme: the colour scheme, ``dark`` or ``light``.
     """
-    page = Page(width, height, scheme)
-    page.visit(url)
+    with _replaced_after_error(_driver()):
+        page = Page(width, height, scheme)
+        page.visit(url)
     return page
