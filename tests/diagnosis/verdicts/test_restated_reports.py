@@ -128,6 +128,18 @@ class OldConfirmationTests(SynchronousTestCase):
             cluster.wait(20)
             self.assertEqual(cluster.kinds(), ["failure"])
 
+    def test_the_reload_of_a_proxy_does_not_page_but_its_death_does(self) -> None:
+        cluster = next(self.clusters())
+        cluster.apply(15, 1, 2)
+        cluster.close(3)
+        cluster.wait(0.2)
+        cluster.reconnect(3)
+        cluster.apply(20, 1, 2)
+        self.assert_warns(cluster)
+        cluster.close(3)
+        cluster.apply(10, 1, 2)
+        self.assertEqual(cluster.titles(), ["CRITICAL: Node 3 died."])
+
     def test_it_is_kept_while_the_cluster_is_idle_and_one_write_decides(self) -> None:
         cluster = next(self.clusters())
         cluster.wait(200)

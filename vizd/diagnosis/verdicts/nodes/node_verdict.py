@@ -157,8 +157,10 @@ class NodeJudge:
         """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
         member = self._members[node]
         is_missed_by_all = member.stream == CLOSED and bool(self._isolated) and self._is_missed_by_all(node)
-        # Its own reports show that the node ran while it was missed. So a proxy may have closed its stream.
-        may_be_cut_off = member.may_reconnect and bool(self._reports.by(node))
+        # Its own reports, or a renewed confirmation, show that the node ran while it was missed. So a proxy may have
+        # closed its stream.
+        has_run_while_missed = bool(self._reports.by(node)) or member.has_undecided_confirmation(self._time.now_ms)
+        may_be_cut_off = member.may_reconnect and has_run_while_missed
         states = set()
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
