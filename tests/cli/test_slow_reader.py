@@ -108,7 +108,8 @@ class ResumedHistoryTests(VizctlCase):
 
     def test_the_limit_is_for_all_answers_together(self) -> None:
         answers = [[batch(100, 1, 2)], [batch(150, 3, 4), batch(200, 5), totals(3, next_from=250)]]
-        items, _ = self.history(answers, "--limit", "3")
+        items, queries = self.history(answers, "--limit", "3")
+        self.assertIn("limit=1", queries[1].split("&"))
         self.assertEqual(items, [event(1), event(2), totals(2, next_from=150)])
 
     def test_the_first_batch_may_exceed_the_limit(self) -> None:

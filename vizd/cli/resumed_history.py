@@ -77,7 +77,8 @@ async def _remaining_items(
     # The first answer can have windows after ``end_ms``.
     to_ms = max(progress.reached_ms, progress.end_ms)
     next_from = None
-    items = api.history(from_ms=progress.reached_ms, to_ms=to_ms, **filter_lists, limit=progress.limit)
+    limit = None if progress.limit is None else max(1, progress.limit - progress.event_count)
+    items = api.history(from_ms=progress.reached_ms, to_ms=to_ms, **filter_lists, limit=limit)
     async with aclosing(items):
         async for item in items:
             if "total_events" in item:
