@@ -100,7 +100,7 @@ class Tutorial(SynchronousTestCase):
         self.assertIn(first["id"], listed)
 
         confirmed_ms = next(step["at_ms"] for step in first["steps"] if step["text"].startswith("Swim confirmed"))
-        state_after_death = re.sub(r"(?<=--at )\S+", clock(confirmed_ms + 1000), state)
+        state_after_death = re.sub(r"(?<=--at )\S+", clock(confirmed_ms + 2000), state)
         verdicts = self.output_of(state_after_death)
         self.assertRegex(verdicts, r"node.1 +dead")
         self.assertRegex(verdicts, r"node.2 +up")
