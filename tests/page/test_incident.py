@@ -114,6 +114,9 @@ class EventTests(DeadNodeCase):
         step.click()
         self.wait_for_past_death(page)
         self.assertEqual(page.text(".step[aria-current=time] .text"), text)
+        page.wait_for("the step has a link", lambda: table.parameter("at"))
+        page.driver.refresh()
+        self.wait_for_past_death(page)
         page.press("e")
         self.assertEqual({row.node for row in table.loaded_rows()}, {"node 3"})
         incidents = page.run("return fetch('api/incidents').then(response => response.json())")["incidents"]

@@ -37,7 +37,8 @@ export class PageUrl {
     const { page } = this;
     return writeUrl({
       ...page.selection,
-      at: page.time.instant,
+      // Only its own time identifies a step: the daemon can learn of several at once.
+      at: page.step?.at_ms ?? page.time.instant,
       seconds: page.time.seconds,
       measure: page.measure,
       shardView: page.shardView,
@@ -86,6 +87,7 @@ export class PageUrl {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
       page.time.showStart(linked.from_ms);
       page.fetchShownTime();
+      if (page.step && !page.selection.hasEvents) page.goToStep(page.step);
     } else if (isWhole && !lasts(linked) && !page.selection.hasEvents) {
       page.openIncident(linked);
     }

@@ -204,6 +204,7 @@ export class Page extends PageState {
     if (hasMovedOn) return;
     this.#goWithIncident(knownAt);
     visit.knownAt = this.time.instant;
+    this.url.updateSoon();
   }
 
   /** Go to a time. The shown incident stays selected, also if it was not open at that time. */

@@ -72,6 +72,8 @@ test("articles, prepositions and conjunctions select nothing and narrow nothing"
     "the votes for shard 1": "votes shard 1",
     "elected as leader": "Raft.LeaderElected",
     "L0 in s4": "L0 s4",
+    "write stall: within s4": "Lsm.L0Stall s4",
+    "elections over s4": "elections s4",
     "watched at": "watched",
     "votes and elections": "votes, elections",
     "stall or L0": "stall, L0",

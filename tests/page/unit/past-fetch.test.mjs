@@ -45,6 +45,21 @@ test("an outage that got its step when it ended is shown before its end", async 
   assert.equal(await new PastFetch(page).timeWith(outage), 8_599);
 });
 
+test("the end of a warning is shown when the summary no longer holds it, unless another warning lasts", async () => {
+  const end = step(5_000, "The stalls ended.", true);
+  const page = pageWith();
+  for (const [warnsUntil, expected] of [
+    [6_800, 6_800],
+    [60_000, 5_000],
+  ]) {
+    globalThis.fetch = async ({ searchParams }) => {
+      const severity = Number(searchParams.get("at")) < warnsUntil ? "warning" : null;
+      return Response.json({ summary: { severity }, incidents: [{ open: true, steps: [end] }] });
+    };
+    await assertShownFrom(page, end, expected);
+  }
+});
+
 test("a step that no answer has is shown at its own time", async () => {
   assert.equal(await new PastFetch(pageWith()).timeWith(step(5_000, "Node 2 left.")), 5_000);
 });

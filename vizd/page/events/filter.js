@@ -16,12 +16,12 @@ export const NO_FILTER = { text: "", hasGauges: true };
 /** The titles with several words. */
 const LONG_TITLES = TITLES.map(([pattern]) => pattern).filter((pattern) => pattern.includes(" "));
 /** `node 3`, `shard 7` and a title count as one word. */
-const WORD = new RegExp(String.raw`-?\b(?:(?:node|shard) \d+|${LONG_TITLES.join("|")})\b|[^\s,]+`, "gi");
+const WORD = new RegExp(String.raw`-?\b(?:(?:node|shard) \d+\b|(?:${LONG_TITLES.join("|")})\b:?)|[^\s,]+`, "gi");
 /** `and` and `or` separate terms as a comma does. */
 const SEPARATOR = /,|\s(?:and|or)\s/i;
 /** Articles, prepositions and conjunctions. `without`, `except` and `but` are refused: ignoring them inverts a filter. */
 export const STOP_WORD =
-  /^(a|an|the|about|across|after|as|at|before|between|by|during|for|from|in|into|of|on|per|since|to|until|with|and|or|when|while)$/i;
+  /^(a|an|the|about|across|after|as|at|before|between|by|during|for|from|in|into|of|on|over|per|since|to|under|until|with|within|and|or|when|while)$/i;
 /** `s7`, `shard7`, `shard-7` or `shard 7`. */
 const SHARD = /^s(?:hard)?[- ]?(\d{1,10})$/;
 /** `3`, `n3` or `node 3`. */
@@ -101,7 +101,7 @@ function meaningOf(name, nodes) {
   if (node !== undefined) return { field: "nodes", values: [node] };
   const shard = SHARD.exec(name);
   if (shard) return { field: "shards", values: [Number(shard[1])] };
-  const [, titled] = TITLES.find(([pattern]) => new RegExp(`^${pattern}$`, "i").test(name)) ?? [];
+  const [, titled] = TITLES.find(([pattern]) => new RegExp(`^${pattern}:?$`, "i").test(name)) ?? [];
   if (titled) return { field: "types", values: [titled] };
   // A word that is copied from a row can have a colon.
   const similar = kindsWithWord(name.replace(/:$/, ""));

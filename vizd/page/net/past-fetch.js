@@ -1,8 +1,11 @@
 /** Fetches the summary, the incidents and the reachability of the shown time, while that is in the past. */
-import { isSameStep } from "../data/incidents.js";
+import { isSameStep, lasts } from "../data/incidents.js";
 import { cellsOf } from "../events/cells.js";
 import { STORED_WITHIN_MS, firstAnswer } from "./first-answer.js";
 import { Latest } from "./requests.js";
+
+/** The summary keeps the sentence of a minor warning for up to this time after its incident has changed. */
+const HELD_MS = 10_000;
 
 export class PastFetch {
   #incidentsRequest = new Latest();
@@ -55,12 +58,22 @@ export class PastFetch {
     const stepIn = (answer) => stepsOf(answer).find((each) => isSameStep(each, step));
     const search = { from, to: this.page.time.now, isWanted: stepIn, query: { from, to: from } };
     const answer = await firstAnswer(this.#stepRequest, search);
-    if (!answer) return from;
-    if (!stepIn(answer)?.over) return answer.at;
+    if (!answer || !stepIn(answer)) return from;
     // A short outage can get its step only together with that of its end. It is then shown just before it ends.
     const newSteps = stepsOf(answer).filter((each) => each.at_ms > Math.max(from, answer.at - STORED_WITHIN_MS));
     const end = newSteps.find((each) => JSON.stringify(each.subject) === JSON.stringify(step.subject));
-    return end ? end.at_ms - 1 : answer.at;
+    if (end && stepIn(answer).over) return end.at_ms - 1;
+    const incident = answer.incidents.find(({ steps }) => steps.includes(stepIn(answer)));
+    return this.#timeWithSummary(incident, answer);
+  }
+
+  /** The first time from that of an answer on at which the summary agrees with one of its incidents. */
+  async #timeWithSummary(incident, answer) {
+    const isWanted = ({ summary }) => (lasts(incident) ? summary.title === incident.title : !summary.severity);
+    if (answer.summary.severity !== "warning" || isWanted(answer)) return answer.at;
+    const to = Math.min(answer.at + HELD_MS + STORED_WITHIN_MS, this.page.time.now);
+    const later = await firstAnswer(this.#stepRequest, { from: answer.at, to, isWanted });
+    return (later ?? answer).at;
   }
 
   async #fetchReachability(at) {
