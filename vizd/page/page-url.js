@@ -37,8 +37,7 @@ export class PageUrl {
     const { page } = this;
     return writeUrl({
       ...page.selection,
-      // Only its own time identifies a step: the daemon can learn of several at once.
-      at: page.step?.at_ms ?? page.time.instant,
+      at: this.#linkedTime(),
       seconds: page.time.seconds,
       measure: page.measure,
       shardView: page.shardView,
@@ -47,6 +46,14 @@ export class PageUrl {
       isUtc: zone.isUtc,
       isWall: page.isWall,
     });
+  }
+
+  /** The shown time; at a step, the step's own time, from which `showLinkedIncident` finds it again. */
+  #linkedTime() {
+    const { step, incident, time } = this.page;
+    // Of several steps with one time, a link would find only the last.
+    const isFound = step && step === incident.steps.findLast((each) => each.at_ms === step.at_ms);
+    return isFound ? step.at_ms : time.instant;
   }
 
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */

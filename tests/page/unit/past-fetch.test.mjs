@@ -60,6 +60,17 @@ test("the end of a warning is shown when the summary no longer holds it, unless 
   }
 });
 
+test("a step does not wait for the end of another incident", async () => {
+  const end = step(5_000, "The stalls ended.", true);
+  const other = { open: true, title: "A clock is wrong.", steps: [step(1_000, "It began to differ.")] };
+  const page = pageWith();
+  globalThis.fetch = async ({ searchParams }) => {
+    const summary = Number(searchParams.get("at")) < 9_000 ? { severity: "warning", title: other.title } : {};
+    return Response.json({ summary, incidents: [{ open: true, steps: [end] }, other] });
+  };
+  await assertShownFrom(page, end, 5_000);
+});
+
 test("a step that no answer has is shown at its own time", async () => {
   assert.equal(await new PastFetch(pageWith()).timeWith(step(5_000, "Node 2 left.")), 5_000);
 });

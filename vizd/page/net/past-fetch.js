@@ -70,7 +70,8 @@ export class PastFetch {
   /** The first time from that of an answer on at which the summary agrees with one of its incidents. */
   async #timeWithSummary(incident, answer) {
     const isWanted = ({ summary }) => (lasts(incident) ? summary.title === incident.title : !summary.severity);
-    if (answer.summary.severity !== "warning" || isWanted(answer)) return answer.at;
+    const isCurrent = answer.incidents.some((each) => lasts(each) && each.title === answer.summary.title);
+    if (answer.summary.severity !== "warning" || isCurrent) return answer.at;
     const to = Math.min(answer.at + HELD_MS + STORED_WITHIN_MS, this.page.time.now);
     const later = await firstAnswer(this.#stepRequest, { from: answer.at, to, isWanted });
     return (later ?? answer).at;
