@@ -229,7 +229,7 @@ export class PageState {
     const steps = this.incident?.steps ?? [];
     const isAtVisit = visit && [visit.step.at_ms, visit.knownAt].includes(time.instant);
     const visited = isAtVisit ? steps.find((step) => isSameStep(step, visit.step)) : undefined;
-    return visited ?? steps.findLast((step) => step.at_ms === time.instant);
+    return visited ?? steps.find((step) => step.at_ms === time.instant);
   }
 
   /** Whether the buffer begins about an hour before `at`, or earlier. One of 60 minutes never has a whole hour more. */

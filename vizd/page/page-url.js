@@ -51,8 +51,8 @@ export class PageUrl {
   /** The shown time; at a step, the step's own time, from which `showLinkedIncident` finds it again. */
   #linkedTime() {
     const { step, incident, time } = this.page;
-    // Of several steps with one time, a link would find only the last.
-    const isFound = step && step === incident.steps.findLast((each) => each.at_ms === step.at_ms);
+    // Of several steps with one time, a link would find only the first.
+    const isFound = step && step === incident.steps.find((each) => each.at_ms === step.at_ms);
     return isFound ? step.at_ms : time.instant;
   }
 
