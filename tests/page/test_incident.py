@@ -117,6 +117,7 @@ class EventTests(DeadNodeCase):
         page.wait_for("the step has a link", lambda: table.parameter("at"))
         page.driver.refresh()
         self.wait_for_past_death(page)
+        self.assertEqual(page.shown(".step[aria-current=time] .text").text, text)
         page.press("e")
         self.assertEqual({row.node for row in table.loaded_rows()}, {"node 3"})
         incidents = page.run("return fetch('api/incidents').then(response => response.json())")["incidents"]

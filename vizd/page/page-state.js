@@ -4,7 +4,7 @@
  *
  * The buffer is the time that the daemon's log covers. The story is the side of the page that tells what has happened.
  */
-import { isSameStep, worstOf } from "./data/incidents.js";
+import { isSameStep, linkTimes, worstOf } from "./data/incidents.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
 import { answered } from "./net/api.js";
@@ -229,7 +229,7 @@ export class PageState {
     const steps = this.incident?.steps ?? [];
     const isAtVisit = visit && [visit.step.at_ms, visit.knownAt].includes(time.instant);
     const visited = isAtVisit ? steps.find((step) => isSameStep(step, visit.step)) : undefined;
-    return visited ?? steps.find((step) => step.at_ms === time.instant);
+    return visited ?? steps[linkTimes(steps).indexOf(time.instant)];
   }
 
   /** Whether the buffer begins about an hour before `at`, or earlier. One of 60 minutes never has a whole hour more. */

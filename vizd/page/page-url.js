@@ -1,5 +1,5 @@
 /** Keeps the page's view in its URL, and shows the view that a URL names. `url.js` has the format. */
-import { lasts } from "./data/incidents.js";
+import { lasts, linkTimes } from "./data/incidents.js";
 import { AddressBar } from "./frame/address-bar.js";
 import { LIVE_PAGE, followLink } from "./frame/archive.js";
 import { zone } from "./text/clocks.js";
@@ -50,10 +50,9 @@ export class PageUrl {
 
   /** The shown time; at a step, the step's own time, from which `showLinkedIncident` finds it again. */
   #linkedTime() {
-    const { step, incident, time } = this.page;
-    // Of several steps with one time, a link would find only the first.
-    const isFound = step && step === incident.steps.find((each) => each.at_ms === step.at_ms);
-    return isFound ? step.at_ms : time.instant;
+    const { step, incident, selection, time } = this.page;
+    if (!step || selection.hasEvents) return time.instant;
+    return linkTimes(incident.steps)[incident.steps.indexOf(step)];
   }
 
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */

@@ -89,11 +89,13 @@ test("a row gets the first summary with the verdict of its window, and no later 
   assert.deepEqual([await judgedAt(3), await judgedAt(2), page.time.instant], [5_700, 4_900, 5_010]);
 });
 
-test("a time that several steps share stands for the first, because the others can be known only later", () => {
+test("steps with the same time have links that are a millisecond apart", () => {
   const steps = [step(5_000, "The disk may soon be full."), step(5_000, "It is running out of space.")];
   const page = pageWith();
   page.store.incidents.byId.set("disk", { id: "disk", steps });
   page.selection.incident = "disk";
   page.time.goTo(5_000);
   assert.equal(page.step, steps[0]);
+  page.time.goTo(5_001);
+  assert.equal(page.step, steps[1]);
 });

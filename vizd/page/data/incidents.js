@@ -29,6 +29,13 @@ export const lasts = ({ open, steps }) => open && steps.some((step) => !step.ove
 /** Steps have no id, and each version of an incident has its own objects. */
 export const isSameStep = (one, other) => one.at_ms === other.at_ms && one.text === other.text;
 
+/** The time that stands for each step in a link. Steps with the same time get the following milliseconds. */
+export function linkTimes(steps) {
+  const times = [];
+  for (const step of steps) times.push(Math.max(step.at_ms, (times.at(-1) ?? 0) + 1));
+  return times;
+}
+
 /** The worst one that lasts: the one that has the `title` of the summary, else the most severe, then the newest. */
 export function worstOf(incidents, title) {
   const order = (one, other) =>
