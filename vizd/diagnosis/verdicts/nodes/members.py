@@ -288,7 +288,6 @@ class Members:
         if any(member.awaited_until_ms > self._time.now_ms for member in awaited.values()):
             return []
         for node, member in awaited.items():
-            member.awaited_until_ms = 0
             self.reconsider_node(node)
             # In a partition that lasts, both nodes restate a report. A process that has started since has none.
             older = [report for report in self.reports.about(node).values() if report.since_ms < member.process_ms]
@@ -296,12 +295,7 @@ class Members:
             kept_reporters = {*self.reports.by(node), *member.missed_by}
             one_sided = [report for report in older if report.reporter not in kept_reporters]
             self.reports.end(one_sided, self._time.now_ms)
-            # As after any restart, it may still be cut off from those that had confirmed it.
-            confirmed_by = {report.reporter for report in one_sided if report.state == CONFIRMED}
-            if confirmed_by and not member.written_ms:
-                member.missed_by |= confirmed_by
-                # Its restated elections may be older than these reports, and are compared again.
-                member.has_contact = False
+            member.end_wait(confirmed_by={report.reporter for report in one_sided if report.state == CONFIRMED})
         return list(awaited)
 
     def renew_confirmations(self, node: int) -> None:
@@ -346,7 +340,7 @@ class Members:
                     reported.overruled_ms = self._time.now_ms
                 elif not reported.is_restart:
                     # Otherwise the writes that it has missed before would renew the report.
-                    reported.missed_by -= {report.reporter}
+                    reported.note_reached(report.reporter)
 
     def end_start(self, node: int, *, keeps_reports: bool = False) -> None:
         """End the start of a node, if it is starting, and the reports that show only that it had not started yet."""

@@ -1,7 +1,11 @@
 """What is stored about one node between two verdicts. ``members`` keeps it for all nodes.
 
-Keyframes store the fields by position, so a new field goes at the end and needs a default.
+Keyframes store the fields by position, so a new field goes at the end and needs a default. Only the methods of
+``Member`` assign ``missed_by``, ``has_contact`` and ``awaited_until_ms``; ``docs/internals/verdicts.md`` has their
+transitions as a table.
 """
+
+from collections.abc import Set
 
 import msgspec
 
@@ -26,6 +30,9 @@ _RELOAD_MS = 1_000
 """The time for a node to connect again after a proxy has closed its stream."""
 _MAX_START_MS = 60_000
 """A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
+_CATCHING_UP_MS = 20_000
+"""A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
+recording of watched nodes, its shards took writes again after up to 15 s."""
 _REFUSING_MS = 5_000
 """A watched node whose port has been closed for this time is dead. Swim needs as long to confirm a node, but it can't
 if no other node is left, as in a cluster of one."""
@@ -220,6 +227,55 @@ class Member(msgspec.Struct, array_like=True):
         """
         closed_ms = now_ms - max(self.stream_ms, listening_ms)
         return self.is_seen_from_outside and self.stream == CLOSED and closed_ms >= _REFUSING_MS
+
+    # Reports that may be history.
+
+    def suspend_reports(self, until_ms: int) -> None:
+        """Do not count the reports about it before this time, so that it can refute them. With 0, they count now."""
+        self.awaited_until_ms = until_ms
+
+    def end_wait(self, confirmed_by: Set[int]) -> None:
+        """Let the reports about it count again.
+
+        :param confirmed_by: the nodes whose confirmations were dropped as being about an earlier process.
+        """
+        self.awaited_until_ms = 0
+        # As after any restart, it may still be partitioned from those that had confirmed it.
+        if confirmed_by and not self.written_ms:
+            self.missed_by |= confirmed_by
+            # Its restated elections may be older than these reports, and are compared again.
+            self.has_contact = False
+
+    # Doubts whether a new process reaches the other nodes.
+
+    def inherit_doubts(self, missed_by: Set[int], *, is_unproven: bool) -> None:
+        """Take over who could not reach the previous process. The new one may be partitioned from the same nodes."""
+        self.missed_by = frozenset(missed_by)
+        self.is_unproven = is_unproven
+
+    def note_reached(self, other: int) -> None:
+        """Record that it and another node reach each other. That ends the doubt about this link."""
+        self.missed_by -= {other}
+
+    def note_contact(self) -> None:
+        """Record that this process has worked with another node."""
+        self.has_contact = True
+
+    def note_election(self, at_ms: int) -> None:
+        """Record that it has won an election. That shows contact, unless it was restated from before a confirmation."""
+        confirmed_ms = max((self.confirmed_ms.get(reporter, 0) for reporter in self.missed_by), default=0)
+        if at_ms > min(confirmed_ms, self.process_ms) or self.is_restart:
+            self.note_contact()
+
+    def expire_doubts(self, now_ms: int) -> bool:
+        """End all doubts if it has contact, and has had the time to catch up. Return whether any have ended."""
+        # The Swim of NoriKV keeps a restarted node as failed, so no report would ever end these doubts.
+        is_doubted = self.is_unproven or bool(self.missed_by)
+        if not is_doubted or not self.has_contact or now_ms - self.process_ms < _CATCHING_UP_MS:
+            return False
+        self.is_unproven = False
+        self.missed_by = frozenset()
+        return True
 
 
 class FormerMember(msgspec.Struct, array_like=True, frozen=True):

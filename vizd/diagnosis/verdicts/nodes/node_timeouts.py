@@ -24,9 +24,6 @@ _OPENING_MS = 2_000
 """An engine reports as soon as it opens. This wait saves a verdict about each shard that clients open at once."""
 _ENGINE_REPORT_MS = 12_000
 """If that report may be lost, the next one arrives within this time."""
-_CATCHING_UP_MS = 20_000
-"""A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
-recording of watched nodes, its shards took writes again after up to 15 s."""
 
 
 class NodeTimeouts:
@@ -67,11 +64,7 @@ class NodeTimeouts:
             member.is_behind = False
             if self._members.reports.about(node):
                 self._members.reconsider_node(node)
-        # The Swim of NoriKV keeps a restarted node as failed, so no report would ever end these doubts.
-        is_doubted = member.is_unproven or bool(member.missed_by)
-        if is_doubted and member.has_contact and now_ms - member.process_ms >= _CATCHING_UP_MS:
-            member.is_unproven = False
-            member.missed_by = frozenset()
+        if member.expire_doubts(now_ms):
             self._members.reconsider_node(node)
         if member.may_reconnect and not is_reload(member.stream_ms, now_ms):
             member.may_reconnect = False

@@ -112,17 +112,17 @@ class StreamMarks:
             self._inherit_doubts(node, member, before)
             members.end_reports(node)
         elif before.incarnation is None and members.reports.about(node):
-            member.awaited_until_ms = member.process_ms + RESTATING_MS
+            member.suspend_reports(until_ms=member.process_ms + RESTATING_MS)
         return member
 
     def _inherit_doubts(self, node: int, member: Member, before: Member) -> None:
-        """Remember who could not reach the previous process. The new one may be cut off from the same nodes."""
+        """Pass on to a new process which members could not reach the previous one."""
         members = self._members
         reports = members.reports.about(node).values()
         was_missed = before.is_dead or bool(reports)
-        member.is_unproven = was_missed and not before.is_alive
         confirmed_by = [report.reporter for report in reports if report.state == CONFIRMED]
-        member.missed_by = frozenset(reporter for reporter in (*before.missed_by, *confirmed_by) if reporter in members)
+        missed_by = {reporter for reporter in (*before.missed_by, *confirmed_by) if reporter in members}
+        member.inherit_doubts(missed_by, is_unproven=was_missed and not before.is_alive)
 
     def _process_return(self, node: int, member: Member) -> None:
         """Process that a node is talking, and was not before."""

@@ -70,7 +70,7 @@ class SwimEvents:
         members.reconsider_reported(node)
         before = self._facts_for_all_shards(node, member)
         if event.kind != "Alive" and not member.has_left and not self._are_current:
-            member.awaited_until_ms = self._awaited_until_ms(event, member, at_ms)
+            member.suspend_reports(until_ms=self._awaited_until_ms(event, member, at_ms))
         if event.kind == "Alive":
             self._process_alive(node, member, reporter, at_ms)
         elif event.kind == "Leave":
@@ -247,6 +247,6 @@ class SwimEvents:
             member.is_unproven = False
             self._members.end_start(node)
         self._members.reconsider_link(reporter, node)
-        member.missed_by -= {reporter}
+        member.note_reached(reporter)
         if reporter in self._members:
-            self._members[reporter].missed_by -= {node}
+            self._members[reporter].note_reached(node)

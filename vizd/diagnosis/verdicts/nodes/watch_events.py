@@ -32,7 +32,7 @@ class WatchEvents:
             self._process_peer(node, event.data["name"], lister=event.node)
         # To lead a shard, or to know a commit index, a node must have been in contact with a majority or its leader.
         elif node in members and (event.kind == "Leads" or event.data.get("commit_index")):
-            members[node].has_contact = True
+            members[node].note_contact()
 
     def _process_peer(self, node: int, name: str, lister: int) -> None:
         """Process that a watched node lists another one as a member of its cluster."""

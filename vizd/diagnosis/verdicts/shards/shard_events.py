@@ -151,7 +151,7 @@ class ShardEvents:
         }
         if shard.leadership.winner in applied_ms and len(applied_ms) > 1:
             for node in applied_ms.keys() & self._members.evidence.keys():
-                self._members[node].has_contact = True
+                self._members[node].note_contact()
             self._members.overrule_reports(applied_ms.keys(), before_ms=min(applied_ms.values()) - _TOGETHER_MS)
 
     def _process_commit(self, number: int, shard: Shard, leader: int) -> None:

@@ -186,10 +186,7 @@ class Shards:
             return
         members.end_start(winner)
         member = members[winner]
-        # A restated election can be older than the confirmations of its winner.
-        confirmed_ms = max((member.confirmed_ms.get(reporter, 0) for reporter in member.missed_by), default=0)
-        if election.at_ms > min(confirmed_ms, member.process_ms) or member.is_restart:
-            member.has_contact = True
+        member.note_election(election.at_ms)
         reports = [*members.reports.about(winner).values(), *members.reports.by(winner).values()]
         if not any(report.since_ms < election.at_ms for report in reports):
             return

@@ -90,7 +90,7 @@ class ReplicaFsyncs:
         writing = writing_replicas(shard, self._time)
         if leader in writing and len(writing) > 1:
             for node in writing & self._members.evidence.keys():
-                self._members[node].has_contact = True
+                self._members[node].note_contact()
 
     def _expect_fsyncs(self, number: int, group: Group, leader: int) -> None:
         """Expect an fsync of each follower, since its leader has had one. Misses count per node and per replica."""
