@@ -7,7 +7,7 @@ from vizd.diagnosis.findings.rule import Guidance, NodeRule, Threshold, Wording,
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
-from vizd.diagnosis.verdicts.storage.disk_probes import HANGING, WORKING
+from vizd.diagnosis.verdicts.storage.disk_probes import WORKING
 from vizd.diagnosis.verdicts.storage.disks import BLOCKED
 from vizd.diagnosis.verdicts.storage.span import COMPACTION, RUNNING
 from vizd.state.timeline.readings import StorageReading
@@ -94,8 +94,7 @@ class FsyncStopped(NodeRule):
         """Return whether a node that is up has no fsyncs, although it should have some."""
         shards = self.cluster.shards
         # The rules about the probe say more.
-        has_bad_probe = shards.disks.probes.state(node) == HANGING or shards.disks.has_errors(node)
-        if has_bad_probe or not self.cluster.members.is_up(node):
+        if shards.disks.has_bad_probe(node) or not self.cluster.members.is_up(node):
             return False
         if not shards.disks.has_missed_writes(node) and shards.disks.evidence[node].pause != BLOCKED:
             return False

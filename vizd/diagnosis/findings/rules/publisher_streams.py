@@ -6,6 +6,8 @@ from the marks. The only events that they read are those of a watcher that reach
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
+from collections.abc import Collection
+
 from vizd.diagnosis.findings.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
 from vizd.diagnosis.findings.rules.watching import TROUBLE_LAPSES_MS, has_failing_unknown_address, trouble_text
 from vizd.diagnosis.findings.traits import Traits
@@ -106,8 +108,22 @@ class NodeMissing(Rule):
         """For each node that sends no data: what is left of ``always_after_s``, and as of which time."""
 
     def process_node_status(self, status: NodeStatus) -> None:
+        self._judge_nodes([status])
+
+    def process_second(self) -> None:
+        # The evidence comes from other nodes, so it changes without a new status of this one.
+        self._judge_nodes(self.cluster.statuses.nodes.values())
+
+    def _judge_nodes(self, statuses: Collection[NodeStatus]) -> None:
+        # The search for an address reads all findings. Only nodes that are known just from a list depend on it.
+        is_any_listed = any(status.stream == NEVER_OPENED and status.name is not None for status in statuses)
+        has_unknown_address = is_any_listed and has_failing_unknown_address(self.cluster, self.findings)
+        for status in statuses:
+            self._count_down(status, has_unknown_address=has_unknown_address)
+            self._judge_node(status)
+
+    def _judge_node(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
-        self._count_down(status)
         is_overdue = self._is_overdue(status.node)
         if status.state in (FORGOTTEN, "dead") or not (is_overdue or self._is_missing(status)):
             self.cases.close_case(subject)
@@ -124,11 +140,6 @@ class NodeMissing(Rule):
         detail = f"{self.cluster.node_text(status.node)} has sent no data for too long."
         self.cases.report_condition(subject, detail, since_ms=since_ms)
 
-    def process_second(self) -> None:
-        # The evidence comes from other nodes, so it changes without a new status of this one.
-        for status in self.cluster.statuses.nodes.values():
-            self.process_node_status(status)
-
     def _is_overdue(self, node: int) -> bool:
         """Return whether the wait for a node is over, so that no evidence excuses its absence any more."""
         if node not in self._waits_ms:
@@ -136,10 +147,11 @@ class NodeMissing(Rule):
         remaining_ms, _ = self._waits_ms[node]
         return remaining_ms <= 0
 
-    def _count_down(self, status: NodeStatus) -> None:
+    def _count_down(self, status: NodeStatus, *, has_unknown_address: bool) -> None:
         """Start, continue or end the wait for a node."""
         node = status.node
-        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT) or not self._is_data_expected(node):
+        is_absent = status.stream != TALKING and status.state not in (FORGOTTEN, LEFT)
+        if not is_absent or not self._is_data_expected(node, has_unknown_address=has_unknown_address):
             self._waits_ms.pop(node, None)
             return
         time = self.cluster.time
@@ -158,13 +170,13 @@ class NodeMissing(Rule):
             remaining_ms = 0
         self._waits_ms.set_newest(node, (remaining_ms, time.now_ms))
 
-    def _is_data_expected(self, node: int) -> bool:
+    def _is_data_expected(self, node: int, *, has_unknown_address: bool) -> bool:
         """Return whether a member has sent data, or may be in ``--watch``. An operator need not connect all nodes."""
         member = self.cluster.members[node]
         if member.stream != NEVER_OPENED or member.address is not None:
             return True
         is_listed_by_watched_node = member.name is not None
-        return is_listed_by_watched_node and has_failing_unknown_address(self.cluster, self.findings)
+        return is_listed_by_watched_node and has_unknown_address
 
     def _is_missing(self, status: NodeStatus) -> bool:
         members = self.cluster.members

@@ -154,6 +154,13 @@ class Members:
         """Return whether the reports about a node do not count yet, because they may be history."""
         return node in self.evidence and self.evidence[node].awaited_until_ms > 0
 
+    def may_be_partitioned(self, node: int) -> bool:
+        """Return whether a node is up, and an old confirmation would explain that it reports no writes."""
+        member = self.evidence.get(node)
+        if member is None or not member.has_undecided_confirmation(self._time.now_ms):
+            return False
+        return self.is_up(node) and not member.is_behind
+
     def has_open(self, node: int, seen_s: int) -> bool:
         """Return whether a node still has a shard open that it once reported. Only a restart closes a shard.
 
@@ -303,6 +310,7 @@ class Members:
         member = self.evidence[node]
         for reporter in sorted(member.missed_by):
             if reporter in self.evidence and reporter not in self.reports.about(node):
+                # The report is dated before the process, because ``note_work`` ends only such reports.
                 since_ms = min(member.confirmed_ms.get(reporter, NEVER_MS), member.process_ms - 1)
                 self.reports.add(Report(reporter=reporter, node=node, state=CONFIRMED, since_ms=since_ms))
                 self.reconsider_node(node)

@@ -175,7 +175,7 @@ class SwimEvents:
         return self._predates_process(event, member, at_ms)
 
     def _is_leave_outdated(self, event: Event, member: Member, at_ms: int) -> bool:
-        """Return whether the node has come back or has gone on working since a Leave."""
+        """Return whether the node has come back or has continued to work since a Leave."""
         is_back = event.restated and at_ms < (member.vouched_ms or 0)
         # A process that connects while it leaves says so itself.
         has_connected_since = event.node != event.data["node"] and at_ms < member.process_ms

@@ -26,7 +26,7 @@ def judge_old_confirmations(time: LogTime, members: Members, store: ShardStore, 
     if all(time.now_ms - member.written_ms > _IDLE_MS for member in members.evidence.values()):
         return
     for node, member in members.evidence.items():
-        if not disks.may_be_cut_off(node):
+        if not members.may_be_partitioned(node) or disks.has_bad_probe(node):
             continue
         from_ms = time.now_ms - member.observed_ms(time, member.process_ms)
         to_ms = time.now_ms - _LATE_MS - member.lag_ms

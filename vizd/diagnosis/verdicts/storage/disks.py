@@ -102,13 +102,9 @@ class Disks:
         """Return whether the probe of a node can't write. Writes to files that have their space may still succeed."""
         return self.probes.state(node) in (FULL, FAILING)
 
-    def may_be_cut_off(self, node: int) -> bool:
-        """Return whether an old confirmation, and nothing else, would explain that a node reports no writes."""
-        member = self._members.get(node)
-        if member is None or not member.has_undecided_confirmation(self._time.now_ms):
-            return False
-        has_bad_disk = self.probes.state(node) in (HANGING, FULL, FAILING)
-        return self._members.is_up(node) and not member.is_behind and not has_bad_disk
+    def has_bad_probe(self, node: int) -> bool:
+        """Return whether the probe of a node hangs or can't write. That explains why the node reports no writes."""
+        return self.probes.state(node) == HANGING or self.has_errors(node)
 
     def is_blocked(self, node: int, fsync_s: int) -> bool:
         """Return whether a node is ``BLOCKED``, and one of its replicas had writes until then.

@@ -98,8 +98,8 @@ class ReplicaFsyncs:
         opened = []
         overdue = []
         for node, replica in group.replicas.items():
-            # A leader without a majority applies nothing, so only its fsyncs can show that a follower is cut off.
-            if node != leader and self._disks.may_be_cut_off(node):
+            # A leader without a majority applies nothing, so only its fsyncs can show that a follower is partitioned.
+            if node != leader and members.may_be_partitioned(node) and not self._disks.has_bad_probe(node):
                 replica.missed += 1
                 if group.has_missed_writes(node):
                     members.renew_confirmations(node)
