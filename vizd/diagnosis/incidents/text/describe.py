@@ -234,6 +234,9 @@ def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShard
 
 def _explains_outage(cluster: Cluster, original: Cause, outage: Cause) -> bool:
     """Return whether a cause that has ended still explains an outage: its shards are recovering, and not hit anew."""
+    # A node that is away again belongs to another incident. Its first absence must not be called ended meanwhile.
+    if any(cluster.members.is_away(absence.node) for absence in original.absences if absence.end):
+        return False
     ends_ms = [absence.end.at_ms for absence in original.absences if absence.end]
     failures = [problem for problem in original.problems if not problem.traits.is_outage]
     ends_ms += [problem.to_ms for problem in failures if problem.to_ms is not None]

@@ -21,7 +21,17 @@ from vizd.diagnosis.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, 
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherId
 from vizd.state.coverage import Coverage
 
-__all__ = ["GONE", "PLANNED_START_MS", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "Members", "NodeChanges"]
+__all__ = [
+    "APPLYING_MS",
+    "GONE",
+    "PLANNED_START_MS",
+    "SEEN",
+    "SILENCE_MS",
+    "UNSEEN",
+    "VOUCHED",
+    "Members",
+    "NodeChanges",
+]
 
 # The liveness of a node: what its shards can rely on.
 SEEN = "seen"
@@ -35,7 +45,7 @@ GONE = "gone"
 
 SILENCE_MS = 5_000
 """A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
-_APPLYING_MS = 3_000
+APPLYING_MS = 3_000
 """A follower applies and reports a write within this time, unless its events come from a backlog."""
 PLANNED_START_MS = 300_000
 """After an orderly stop of all nodes, the others have this long to follow the first. A host needs minutes to boot."""
@@ -273,10 +283,10 @@ class Members:
         """Record that a replica has applied a write. If its leader sends no data, this shows that the leader works."""
         if node in self.evidence:
             self.note_work(node, at_ms)
-        if leader not in self.evidence or self._time.now_ms - at_ms > _APPLYING_MS:
+        if leader not in self.evidence or self._time.now_ms - at_ms > APPLYING_MS:
             return
         followed = self.evidence[leader]
-        if followed.away_ms is not None and at_ms > followed.away_ms + _APPLYING_MS:
+        if followed.away_ms is not None and at_ms > followed.away_ms + APPLYING_MS:
             if not followed.followed_ms:
                 self.reconsider_node(leader)
             followed.followed_ms = at_ms

@@ -194,6 +194,16 @@ class RaftEvidence(msgspec.Struct, array_like=True):
             return None
         return self.election.node
 
+    def current_winner(self, members: Members) -> int | None:
+        """Return ``winner`` if it is a member, and its last process has won the election; else ``None``."""
+        election = self.election
+        if election is None or election.node not in members:
+            return None
+        member = members[election.node]
+        # An election that was reported before its node published has no incarnation.
+        is_first_process = election.incarnation is None and not member.is_restart
+        return self.winner if is_first_process or election.incarnation == member.incarnation else None
+
     def add_claim(self, new: Election) -> None:
         """Process that a watched node says that it leads the shard or, with ``is_step_down``, that it follows."""
         # A new stream of the watcher repeats what is known. That must not make an old claim the newest one.

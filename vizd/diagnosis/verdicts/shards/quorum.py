@@ -122,6 +122,10 @@ class Quorums:
         """Return the number of replicas that a group should have."""
         return self._replication_factor or max(group.size, self.usual_size)
 
+    def may_be_larger(self, quorum: Quorum) -> bool:
+        """Return whether a group has an inferred size below the standard one. A replica may then not publish."""
+        return not self._replication_factor and quorum.size < DEFAULT_SIZE
+
     def of(self, shard: Shard) -> Quorum:
         """Return the quorum of a shard, from the cache if another shard has the same replicas."""
         replicas = self._replicas_of(shard)

@@ -13,6 +13,7 @@ from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.shards.leaders import Election, read_claim, read_election
+from vizd.diagnosis.verdicts.shards.new_writes import REFUTED_BY_WRITES
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
@@ -133,7 +134,10 @@ class ShardEvents:
         if at_ms - replica.applied_ms > shard.progress.steady_pause_ms:
             replica.steady_since_ms = at_ms
         replica.applied_ms = at_ms
-        self._members.note_write(node, shard.leadership.winner, at_ms)
+        self._members.note_write(node, shard.leadership.current_winner(self._members), at_ms)
+        status = self._statuses.shards.get(number)
+        if status is not None and (status.at_risk or status.writes_reason in REFUTED_BY_WRITES):
+            self._store.to_judge.add(number)
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
             self._process_commit(number, shard, node)

@@ -7,6 +7,7 @@ looks the same, but must wake nobody. This module tells which of the two is more
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.shards.new_writes import NewWritesJudge
 from vizd.diagnosis.verdicts.shards.quorum import Quorum
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_recovery import MAX_RECOVERY_MS
@@ -31,11 +32,14 @@ _ENGINE_REPORT_MS = 10_000
 class RiskJudge:
     """Decides whether shards are at risk, and keeps track of how long each has been in trouble."""
 
-    def __init__(self, time: LogTime, members: Members, client_writes: ClientWrites, disks: Disks) -> None:
+    def __init__(
+        self, time: LogTime, members: Members, client_writes: ClientWrites, disks: Disks, new_writes: NewWritesJudge
+    ) -> None:
         self._time = time
         self._members = members
         self._client_writes = client_writes
         self._disks = disks
+        self._new_writes = new_writes
 
     def judge_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: WritesReason) -> bool:
         """Return whether a shard is at risk. If time alone can change the answer, also call ``shard.judge_again``.
@@ -101,7 +105,8 @@ class RiskJudge:
         # shard works.
         followers = writing_replicas(shard, self._time)
         election = shard.leadership.election
-        if election is not None:
+        # After a restart, the last leader is a follower too.
+        if election is not None and not election.is_process_absent(members):
             followers.discard(election.node)
         if any(members.is_talking(node) for node in followers):
             shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
@@ -115,6 +120,9 @@ class RiskJudge:
         verdict at that time.
         """
         if not self.has_outage(shard):
+            return False
+        # The writes of a known leader have changed ``writes`` already.
+        if leader is None and self._new_writes.are_applied(shard, quorum, was_stopped=True):
             return False
         # These nodes send no data, but Swim would have suspected them by now if they had failed.
         reached = {node for node in quorum.unseen if self._members.is_still_reached(node)}

@@ -4,21 +4,27 @@ Each of the three answers builds on the one before. They come from ``shard_leade
 ``shard_risk``. ``docs/reference/verdicts.md`` has the tables of verdicts, and the reasons for them.
 """
 
+from collections.abc import Mapping
+
 from msgspec.structs import replace
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.shards.new_writes import REFUTED_BY_WRITES, NewWritesJudge
 from vizd.diagnosis.verdicts.shards.quorum import Quorums
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
-from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
+from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge, LeaderState
 from vizd.diagnosis.verdicts.shards.shard_risk import RiskJudge
-from vizd.diagnosis.verdicts.shards.shard_writes import WritesJudge, majority_lost_ms
+from vizd.diagnosis.verdicts.shards.shard_writes import Writes, WritesJudge, majority_lost_ms
 from vizd.diagnosis.verdicts.status import WRITES_REASONS, ShardStatus, Statuses
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disks import Disks
 from vizd.eventlog.window import Position
 
 __all__ = ["ShardJudge"]
+
+_MAJORITY_UNSEEN = Writes("majority-unseen", "Too few replicas can be seen, but an unknown node may have one.")
+_UNREPORTED = Writes("unreported", "Its replicas store writes, but no election was reported.")
 
 
 class ShardJudge:
@@ -32,6 +38,7 @@ class ShardJudge:
         client_writes: ClientWrites,
         disks: Disks,
         quorums: Quorums,
+        shards: Mapping[int, Shard],
         election_ms: int,
     ) -> None:
         """
@@ -43,7 +50,8 @@ class ShardJudge:
         self._quorums = quorums
         self._leader_judge = LeaderJudge(time, statuses, members)
         self._writes_judge = WritesJudge(time, statuses, members, client_writes, disks, election_ms)
-        self._risk_judge = RiskJudge(time, members, client_writes, disks)
+        self._new_writes = NewWritesJudge(time, members, quorums, shards)
+        self._risk_judge = RiskJudge(time, members, client_writes, disks, self._new_writes)
 
     def clear_caches(self) -> None:
         """Forget what was computed from the evidence about nodes. Call it when that evidence has changed."""
@@ -71,6 +79,12 @@ class ShardJudge:
         leader_state = self._leader_judge.judge_leader(shard, quorum)
         has_outage = self._risk_judge.has_outage(shard)
         writes = self._writes_judge.judge_writes(shard, quorum, leader_state, before, has_outage=has_outage)
+        was_stopped = before is not None and before.writes == "no"
+        if writes.reason in REFUTED_BY_WRITES and self._new_writes.are_applied(shard, quorum, was_stopped=was_stopped):
+            writes = _UNREPORTED if quorum.is_possible else _MAJORITY_UNSEEN
+            shard.leaderless = None
+            if leader_state.state == "none":
+                leader_state = LeaderState("unknown", "unreported")
         # An election that does not come is evidence that there is no leader.
         if writes.reason == "no-leader":
             leader_state = leader_state._replace(state="none")

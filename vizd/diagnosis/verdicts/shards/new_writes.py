@@ -1,0 +1,120 @@
+"""Whether a shard applies new writes although it seems to have no majority or no leader.
+
+The daemon then does not know one of its replicas, or has missed an election. But a replica can also apply writes after
+a fault that were committed before it. Such a *backlog* looks like new writes, and only ends sooner.
+"""
+
+from collections.abc import Mapping
+
+from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
+from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
+from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
+from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
+from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
+from vizd.eventlog.window import Position
+
+__all__ = ["REFUTED_BY_WRITES", "NewWritesJudge"]
+
+REFUTED_BY_WRITES = ("no-majority", "no-leader", "electing", "left")
+"""The values of ``writes_reason`` that a new write refutes."""
+_COUNTING_MS = 1_000
+"""A node reports its counters at this interval, so a report can have writes that are this much older."""
+_MAX_BACKLOG_MS = 30_000
+"""Writes that continue for this time after a fault are no backlog. If they end later, the clients have stopped."""
+_SUSPECTED_MS = 10_000
+_CONFIRMED_MS = 15_000
+"""Swim suspects and confirms a node within these times. After a later report, the node had only lost its stream."""
+
+
+class NewWritesJudge:
+    """Decides whether applied writes refute that a shard takes none."""
+
+    def __init__(self, time: LogTime, members: Members, quorums: Quorums, shards: Mapping[int, Shard]) -> None:
+        self._time = time
+        self._members = members
+        self._quorums = quorums
+        self._shards = shards
+        self._last_writers: dict[frozenset[int], ReplicaEvidence] = {}
+        """For the nodes of each group, the replica that has last applied a write in any shard of these nodes."""
+        self._last_writers_at: Position | None = None
+
+    def are_applied(self, shard: Shard, quorum: Quorum, *, was_stopped: bool) -> bool:
+        """Return whether writes get through since the last fault of a shard. If that expires, call ``judge_again``.
+
+        :param was_stopped: its last verdict was that it takes no writes.
+        """
+        may_be_larger = self._quorums.may_be_larger(quorum)
+        may_have_majority = may_be_larger and not quorum.is_possible
+        writers = self._writers(shard)
+        if may_have_majority:
+            # This shard may be idle, or be electing. The unknown node of another shard probably has it too.
+            writers += self._last_writer_of(frozenset(shard.group.replicas))
+        if not writers:
+            return False
+
+        fault_ms = self._last_fault_ms(shard, quorum)
+        delay_ms = _COUNTING_MS if may_be_larger else APPLYING_MS
+        pause_ms = shard.progress.steady_pause_ms
+        ends_ms = 0
+        for replica in writers:
+            # A single report after a pause can be the backlog of a node that has hung.
+            from_ms = max(fault_ms, replica.steady_since_ms) if was_stopped else fault_ms
+            if replica.applied_ms > from_ms + delay_ms:
+                if replica.applied_ms >= fault_ms + _MAX_BACKLOG_MS:
+                    return True
+                ends_ms = max(ends_ms, replica.applied_ms + pause_ms)
+            elif may_have_majority and not was_stopped and replica.applied_ms >= fault_ms - pause_ms:
+                # Its next report decides. By default, the finding about a lost majority waits as long.
+                ends_ms = max(ends_ms, fault_ms + 2 * _COUNTING_MS)
+        if self._time.now_ms >= ends_ms:
+            return False
+        shard.judge_again(ends_ms)
+        return True
+
+    def _writers(self, shard: Shard) -> list[ReplicaEvidence]:
+        """Return the talking replicas that have applied writes, and whose writes can be new."""
+        members = self._members
+        replicas = shard.group.replicas
+        nodes = [node for node in replicas if members.is_talking(node)]
+        leader = shard.leadership.current_winner(members)
+        # A follower can catch up with its leader for a long time, also without a majority.
+        if leader is not None and leader in nodes and not members[leader].has_left:
+            nodes = [leader]
+        return [replicas[node] for node in nodes if replicas[node].applied_ms]
+
+    def _last_writer_of(self, nodes: frozenset[int]) -> list[ReplicaEvidence]:
+        """Return the last writer of the shards that have exactly these nodes; an empty list if there is none."""
+        # One pass serves all shards that are judged in a window.
+        if self._last_writers_at != self._time.position:
+            self._last_writers_at = self._time.position
+            writers = [(shard, writer) for shard in self._shards.values() for writer in self._writers(shard)]
+            writers.sort(key=lambda pair: pair[1].applied_ms)
+            self._last_writers = {frozenset(shard.group.replicas): writer for shard, writer in writers}
+        return [self._last_writers[nodes]] if nodes in self._last_writers else []
+
+    def _last_fault_ms(self, shard: Shard, quorum: Quorum) -> int:
+        """Return the last time at which a shard may have lost its majority or its leader."""
+        members = self._members.evidence.keys()
+        # Any member may have a replica that is not known.
+        nodes = members if len(quorum.voters) < quorum.size else members & shard.nodes
+        faults_ms = [shard.group.forgotten_ms, shard.leadership.voted_ms, *map(self._last_change_ms, nodes)]
+        election = shard.leadership.election
+        if election is not None and election.is_step_down:
+            faults_ms.append(election.at_ms)
+        return max(faults_ms)
+
+    def _last_change_ms(self, node: int) -> int:
+        """Return when a member has last started, or stopped working with the others."""
+        member = self._members[node]
+        if member.away_ms is None:
+            return max(member.process_ms, member.left_ms or 0)
+        # A node that leaves closes its stream much later.
+        if member.left_ms is not None:
+            return max(member.left_ms, member.written_ms)
+        reports = self._members.reports.about(node).values()
+        if not reports:
+            return member.away_ms
+        first = min(reports, key=lambda report: report.since_ms)
+        usual_ms = _CONFIRMED_MS if first.state == CONFIRMED else _SUSPECTED_MS
+        return member.away_ms if first.since_ms - member.away_ms <= usual_ms else first.since_ms
