@@ -41,11 +41,11 @@ class Knowledge(msgspec.Struct):
     is_muted: bool = False
     is_sending: bool = False
 
-    def merge(self, other: "Knowledge") -> None:
+    def merge(self, other: "Knowledge", shared_shards: int) -> None:
         """Add what the receiver knows about an incident that has become a part of this one."""
-        self.confirmed = self.confirmed.merged_with(other.confirmed)
+        self.confirmed = self.confirmed.merged_with(other.confirmed, shared_shards)
         self.confirmed_s = max(self.confirmed_s, other.confirmed_s)
-        self.attempted = self.attempted.merged_with(other.attempted)
+        self.attempted = self.attempted.merged_with(other.attempted, shared_shards)
         self.alerts = list(dict.fromkeys([*other.alerts, *self.alerts]))
         self.is_sending |= other.is_sending
 
@@ -193,9 +193,9 @@ class Notice(msgspec.Struct):
                 knowledge.confirmed = NOTHING
                 knowledge.attempted = NOTHING
 
-    def include(self, part: "Notice") -> None:
+    def include(self, part: "Notice", shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
-        stake = self.stake.merged_with(part.stake)
+        stake = self.stake.merged_with(part.stake, shared_shards)
         # The times of the stops continue from the larger outage.
         if part.outage.shards > self.outage.shards:
             self.outage = part.outage
@@ -208,7 +208,7 @@ class Notice(msgspec.Struct):
         if part.reported_nodes is not None:
             self.reported_nodes = part.reported_nodes | (self.reported_nodes or {})
         for receiver_key, knowledge in part.knowledge.items():
-            self.known_by(receiver_key).merge(knowledge)
+            self.known_by(receiver_key).merge(knowledge, shared_shards)
 
 
 def _impact_lines(incident: Incident) -> list[str]:

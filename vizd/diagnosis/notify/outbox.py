@@ -64,17 +64,20 @@ class Outbox:
         pace: Pace,
         notices: Mapping[str, Notice],
         settings: Settings,
+        is_outage_counted: Callable[[Notice], bool],
         on_change: Callable[[], None],
     ) -> None:
         """
         :param notices: by the id of their incident. The schedule keeps them up to date, and the outbox changes only
             their ``Knowledge`` of this receiver.
+        :param is_outage_counted: returns whether the shards that a notice does not count are known to take writes.
         :param on_change: called after a change that has to be stored.
         """
         self._receiver = receiver
         self._pace = pace
         self._notices = notices
         self._settings = settings
+        self._is_outage_counted = is_outage_counted
         self._on_change = on_change
         self._sending: Message | None = None
 
@@ -192,8 +195,8 @@ class Outbox:
             return None
         if notice.stake.is_worse_than(known):
             return News.NEW if known == NOTHING else News.WORSE
-        # Good news that has waited for its quota can be outdated. The stake is then about to be lowered again.
-        if notice.stake != known and not notice.outage.has_halved:
+        # Good news that has waited for its quota can be outdated. The stake is then about to change again.
+        if notice.stake != known and not notice.outage.has_halved and self._is_outage_counted(notice):
             return News.BETTER
         repeat_s = self._settings.repeat_s
         is_still_critical = notice.level == CRITICAL and not notice.is_ending

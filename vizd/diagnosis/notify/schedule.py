@@ -73,7 +73,14 @@ class Schedule:
         self._versions: dict[str, Incident] = {}
         """The newest version of each open incident that has a notice."""
         self._outboxes = {
-            receiver.key: Outbox(receiver, state.paces[receiver.key], state.notices, settings, self._note_change)
+            receiver.key: Outbox(
+                receiver=receiver,
+                pace=state.paces[receiver.key],
+                notices=state.notices,
+                settings=settings,
+                is_outage_counted=self._is_outage_counted,
+                on_change=self._note_change,
+            )
             for receiver in receivers
         }
         for incident in incidents:
@@ -142,7 +149,9 @@ class Schedule:
         if part is None:
             return
         if whole_id in notices:
-            notices[whole_id].include(part)
+            # Both may have counted a shard. Their sum would then seem to fall, although no shard has recovered.
+            counted = self._count_unrecovered(part_id) + self._count_unrecovered(whole_id)
+            notices[whole_id].include(part, shared_shards=counted - self._count_unrecovered(part_id, whole_id))
         else:
             notices[whole_id] = msgspec.structs.replace(part, id=whole_id)
 
@@ -213,10 +222,8 @@ class Schedule:
         outage = notice.outage
         if not outage.shards:
             return
-        # Shards at risk are unseen too, and still count. Any other unseen shard may take no writes either.
-        unseen_count = self._situation.count_unseen(incident.shards)
         still_fail = not outage.current and not self._situation.failing_nodes.isdisjoint(incident.nodes)
-        has_evidence = unseen_count <= incident.impact.at_risk_now and not still_fail and not self._situation.caveat
+        has_evidence = self._is_outage_counted(notice) and not still_fail and not self._situation.caveat
         has_evidence = has_evidence and not incident.headline.is_recurring
         # A further node may just have died, and the message that first names it must not be good news.
         unreported = set(incident.headline.away_nodes or ()).difference(notice.reported_nodes or ())
@@ -227,6 +234,20 @@ class Schedule:
             self._hold(notice)
         if is_worse or is_better:
             self._note_change()
+
+    def _is_outage_counted(self, notice: Notice) -> bool:
+        """Return whether all shards of an incident are known to take writes, except those that its outage counts.
+
+        The verdict of a shard changes some seconds before the incident counts it, and it may stay unknown.
+        """
+        return self._count_unrecovered(notice.id) <= notice.outage.current
+
+    def _count_unrecovered(self, *incident_ids: str) -> int:
+        """Return how many different shards of some open incidents are not known to take writes."""
+        incidents = [self._versions[each] for each in incident_ids if each in self._versions]
+        shards = {shard for incident in incidents for shard in incident.shards}
+        nodes = {node for incident in incidents for node in incident.nodes}
+        return self._situation.count_unrecovered(shards, nodes)
 
     def _advance_nodes(self, notice: Notice, incident: Incident) -> None:
         before = notice.reported_nodes

@@ -60,13 +60,15 @@ class LogSource:
             caveat = f"{staleness.sentence} What follows may be out of date."
         cluster = self._folds.cluster
         return Situation(
-            count_unseen=cluster.statuses.count_unknown,
+            count_unrecovered=cluster.shards.count_unrecovered,
             count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
             failing_nodes=frozenset(cluster.client_writes.failing),
             log_ms=cluster.time.now_ms,
             is_silenced=any(not silence.nodes for silence in silences),
             silenced_nodes=frozenset(node for silence in silences for node in silence.nodes),
             caveat=caveat,
+            # The next outage can begin some seconds before its incident does.
+            is_in_doubt=bool(cluster.statuses.stopped_count or cluster.statuses.shards_at_risk),
             open_elsewhere=len(self._alarm.incidents),
         )
 

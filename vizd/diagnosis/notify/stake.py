@@ -74,11 +74,11 @@ class Stake(msgspec.Struct, frozen=True):
         has_stopped = self.shards > 0 and self.stops > known.stops
         return has_stopped or (self.may_have_lost_data and not known.may_have_lost_data)
 
-    def merged_with(self, other: "Stake") -> "Stake":
-        """Return the stake of two incidents that have become one."""
+    def merged_with(self, other: "Stake", shared_shards: int) -> "Stake":
+        """Return the stake of two incidents that have become one. Up to ``shared_shards`` are counted by both."""
         return Stake(
             level=max(self.level, other.level),
-            shards=self.shards + other.shards,
+            shards=self.shards + other.shards - min(shared_shards, self.shards, other.shards),
             stops=self.stops + other.stops,
             may_have_lost_data=self.may_have_lost_data or other.may_have_lost_data,
             is_forecast={each.is_forecast for each in (self, other) if each.level >= CRITICAL} == {True},

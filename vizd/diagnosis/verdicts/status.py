@@ -283,10 +283,6 @@ class Statuses:
                 return True
         return False
 
-    def count_unknown(self, shards: Iterable[int]) -> int:
-        """Return for how many of these shards it is not known whether they take writes."""
-        return sum(1 for shard in shards if shard in self.shards and self.shards[shard].writes == "unknown")
-
     @property
     def stopped_count(self) -> int:
         """The number of shards that take no writes, except those whose nodes have all left in order."""
