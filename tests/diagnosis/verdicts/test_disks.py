@@ -4,11 +4,17 @@ By default, a cluster has three nodes and 12 shards. ``write(20, 1, 2)`` lets no
 """
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from random import Random
 
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.messages import Messages
+from vizd.diagnosis.incidents.text.node_advice import is_safe_to_end
+from vizd.events.watchers import STAND_IN
 
 ALL_LED = "All 3 nodes are up, all 12 shards have a leader."
 ALL_UP = "All 3 nodes are up, all 12 shards take writes."
@@ -167,6 +173,74 @@ class HangingDiskTests(ScriptedTests):
         write(cluster, 30, {1: replicas[1]})
         self.assertEqual(cluster.said(), "[critical] Nodes 2 and 3 died. 1 shard takes no writes.")
         self.assertNotIn("fsync-stopped", cluster.rules())
+
+
+class FirstFsyncTests(SynchronousTestCase):
+    """Node 3 has never reported an fsync. The daemon has started without its log, and each node leads a shard."""
+
+    def setUp(self) -> None:
+        cluster = self.cluster = NotifiedCluster(shards=3)
+        cluster.restart_daemon(has_log=False)
+        for node in cluster.nodes:
+            cluster.resume(node)
+        cluster.open_shards(1, 2)
+        cluster.send(*(cluster.election(shard + 1, shard, 1) for shard in cluster.shards), restated=True)
+        cluster.wait(2)
+
+    def write_without_node_3(self) -> None:
+        self.cluster.write(20, 1, 2, shards=[0, 1])
+
+    def test_it_gets_a_warning_that_stays_when_the_others_go_idle_and_no_page(self) -> None:
+        self.cluster.open_shards(3)
+        self.write_without_node_3()
+        self.cluster.wait(100)
+        self.assertRegex(self.cluster.said(), r"^\[warning\] Fsyncs have stopped on node 3\.")
+        self.assertEqual((self.cluster.kinds(), self.cluster.reasons()), ([], {"majority": 3}))
+
+    def test_its_first_fsync_or_applied_write_ends_the_warning(self) -> None:
+        for work in (ScriptedCluster.write, ScriptedCluster.apply):
+            self.setUp()
+            self.cluster.open_shards(3)
+            self.write_without_node_3()
+            work(self.cluster, 3, 1, 2, 3)
+            self.assertEqual(self.cluster.rules(), {"fsync-stopped"})
+            self.assertIsNone(self.cluster.incidents.summary().severity)
+
+    def test_no_advice_counts_on_it(self) -> None:
+        self.cluster.open_shards(3)
+        self.write_without_node_3()
+        self.assertFalse(is_safe_to_end(self.cluster.folds.cluster, 2))
+
+    def test_it_gets_none_if_it_has_sent_no_storage_event(self) -> None:
+        self.write_without_node_3()
+        self.assertEqual(self.cluster.rules(), set())
+
+    def test_it_gets_none_if_it_has_not_opened_the_shards_that_write(self) -> None:
+        self.cluster.open_shards(3, shards=[2])
+        self.write_without_node_3()
+        self.assertEqual(self.cluster.rules(), set())
+
+    def test_it_gets_none_while_it_is_starting(self) -> None:
+        self.cluster.start(3)
+        self.cluster.open_shards(3)
+        self.cluster.write(55, 1, 2, shards=[0, 1])
+        self.assertNotIn("fsync-stopped", self.cluster.rules())
+
+    def test_it_gets_none_if_it_is_watched(self) -> None:
+        cluster = self.cluster
+        stand_in = replace(cluster.mark(3).publisher, incarnation=STAND_IN)
+        cluster.send(marks=[cluster.mark(3, publisher=stand_in, connected=True, last_seq=500)])
+        cluster.wait(70)
+        opened = [cluster.event("Watch.Follows", 3, owner=shard, node=3) for shard in (0, 1)]
+        cluster.send(*opened, publisher=stand_in)
+        self.write_without_node_3()
+        self.assertEqual(cluster.statuses.shards[0].replicas, (1, 2, 3))
+        self.assertNotIn("fsync-stopped", cluster.rules())
+
+    def test_it_gets_none_if_the_writes_do_not_get_through(self) -> None:
+        self.cluster.open_shards(3)
+        self.cluster.write(20, 1, shards=[0])
+        self.assertEqual(self.cluster.rules(), set())
 
 
 class IgnoredElectionTests(ScriptedTests):

@@ -68,6 +68,7 @@ def _sufficient_nodes(cluster: Cluster, shards: Sequence[int]) -> set[int]:
     stalled = {node for node in quorum.stalled if cluster.shards.disks.has_stopped(node)}
     for shard in shards:
         stalled.update(evidence[shard].stalled)
+    stalled.update(filter(cluster.shards.disks.has_missed_writes, quorum.voters))
     working = {node for node in quorum.voters if cluster.members.is_up(node)} - stalled
     return {node for node in quorum.gone if quorum.is_majority(working | {node})}
 
@@ -91,6 +92,7 @@ def _works_steadily(cluster: Cluster, node: int) -> bool:
     if (
         not cluster.members.is_up(node)
         or disks.has_stopped(node)
+        or disks.has_missed_writes(node)
         or disks.has_errors(node)
         or (probe and probe.slow_ms)
     ):

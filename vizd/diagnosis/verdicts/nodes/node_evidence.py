@@ -202,12 +202,15 @@ class Member(msgspec.Struct, array_like=True):
         """Return whether it has restarted, and may be too early in its start to answer the other nodes."""
         return self.awaits_contact and now_ms - self.process_ms < _MAX_START_MS
 
+    def may_be_starting(self, now_ms: int) -> bool:
+        """Return whether its process is so new that it may not work with the other nodes yet."""
+        return (self.is_new or self.is_restart) and now_ms - self.process_ms < _MAX_START_MS
+
     def has_undecided_confirmation(self, now_ms: int) -> bool:
         """Return whether it was confirmed before it first connected, and has not been seen working with others."""
         if not self.missed_by or self.is_restart or self.is_watched:
             return False
-        may_be_starting = self.is_new and now_ms - self.process_ms < _MAX_START_MS
-        return not (self.written_ms or self.has_contact or may_be_starting)
+        return not (self.written_ms or self.has_contact or self.may_be_starting(now_ms))
 
     def complete_since_ms(self, now_ms: int) -> int:
         """Return since when it has neither lost events nor waited for the daemon. While it waits, that is now."""

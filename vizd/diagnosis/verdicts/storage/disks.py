@@ -28,6 +28,8 @@ IDLE = "idle"
 _NODE_MISSED_SECONDS = 6
 """The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. A node that
 sends nothing at all is marked as silent sooner, so its disk is not blamed."""
+_FIRST_MISSED_SECONDS = 2 * _NODE_MISSED_SECONDS
+"""The same for a node that has never reported an fsync. Nothing shows that it reports them, so the wait is longer."""
 _MAX_INTERVAL_MS = 4_000
 """Fsyncs that follow each other within this time are one run."""
 _IN_USE_MS = 20_000
@@ -43,7 +45,7 @@ within a second."""
 class NodeFsyncs(msgspec.Struct, array_like=True):
     """The fsyncs of one node.
 
-    :ivar fsync_ms: when the node last had an fsync.
+    :ivar fsync_ms: when the node last had an fsync; 0 if it has reported none, and one is expected.
     :ivar counted_s: the last second in which it had an fsync, or missed one.
     :ivar missed: in how many seconds since its last fsync the leader of one of its shards had one.
     :ivar run_ms: when its last run of fsyncs started; ``None`` if the node has gone away or restarted since.
@@ -62,7 +64,7 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
 class Disks:
     """The fsyncs of the nodes, and what they say about their disks.
 
-    :ivar evidence: the fsyncs of each node that has reported some, by the number of the node.
+    :ivar evidence: the fsyncs of each node that has reported some or should have, by the number of the node.
     :ivar probes: what the nodes report about their disks themselves.
     """
 
@@ -74,7 +76,20 @@ class Disks:
 
     def has_stopped(self, node: int) -> bool:
         """Return whether direct evidence shows that a node stores nothing."""
-        return self.has_missed_writes(node) or self.probes.state(node) == HANGING
+        # If a node has never reported an fsync, its publisher may leave them out. That is only worth a warning.
+        has_lost_fsyncs = self.has_missed_writes(node) and self.has_reported_fsync(node)
+        return has_lost_fsyncs or self.probes.state(node) == HANGING
+
+    def has_reported_fsync(self, node: int) -> bool:
+        """Return whether any process of a node has reported an fsync."""
+        return node in self.evidence and self.evidence[node].fsync_ms > 0
+
+    def expects_fsyncs(self, node: int) -> bool:
+        """Return whether a member has reported an fsync, or else has no reason for having reported none."""
+        if self.has_reported_fsync(node):
+            return True
+        member = self._members[node]
+        return not (member.is_watched or member.written_ms or member.may_be_starting(self._time.now_ms))
 
     def stopped_ms(self, node: int) -> int:
         """Return when the disk of a node was last seen to work; 0 if it never was."""
@@ -117,7 +132,11 @@ class Disks:
     def has_missed_writes(self, node: int) -> bool:
         """Return whether the writes of other nodes show that a node should have stored some, too."""
         disk = self.evidence.get(node)
-        return disk is not None and disk.missed >= _NODE_MISSED_SECONDS
+        if disk is None:
+            return False
+        if disk.fsync_ms:
+            return disk.missed >= _NODE_MISSED_SECONDS
+        return disk.missed >= _FIRST_MISSED_SECONDS and node in self._members and self.expects_fsyncs(node)
 
     def is_quiet(self, node: int, fsync_s: int) -> bool:
         """Return whether a node is ``QUIET`` or ``BLOCKED``, and one of its replicas had writes until then.
@@ -143,7 +162,7 @@ class Disks:
     def can_compare(self, leader: int, follower: int) -> bool:
         """Return whether the follower's fsync would have arrived by now, if it had stored what the leader just has.
 
-        Both nodes must have reported an fsync at some time.
+        The leader must have reported an fsync at some time.
         """
         members = self._members
         if not (self.has_current_fsyncs(leader) and self.has_current_fsyncs(follower)):
@@ -153,7 +172,8 @@ class Disks:
         follower_lag_ms = min(members[follower].lag_ms, _MAX_FSYNC_LAG_MS)
         # If the leader's messages lag, the follower may have reported the same write first. If the follower's lag, and
         # the leader has only just started to write, its fsync may be yet to come.
-        may_have_stored_it = now_ms - self.evidence[follower].fsync_ms < leader_lag_ms
+        follower_fsync_ms = self.evidence[follower].fsync_ms if follower in self.evidence else 0
+        may_have_stored_it = now_ms - follower_fsync_ms < leader_lag_ms
         may_be_on_its_way = now_ms - (self.evidence[leader].run_ms or 0) < follower_lag_ms
         return not (may_have_stored_it or may_be_on_its_way)
 
@@ -187,6 +207,8 @@ class Disks:
         """
         stopped = []
         for node in nodes:
+            if node not in self.evidence:
+                self.evidence[node] = NodeFsyncs(fsync_ms=0, counted_s=0)
             disk = self.evidence[node]
             # A node follows many shards, but each second counts once.
             if disk.counted_s != self._time.second:

@@ -9,8 +9,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from vizd.diagnosis.verdicts.event import LogTime
-from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.shards.replicas import Group
+from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.shards.shard_writes import writing_replicas
@@ -63,7 +62,7 @@ class ReplicaFsyncs:
         # No fsyncs are expected in an oversized group, where a follower without them may have been replaced.
         is_leader = status is not None and status.leader == node
         if is_leader and number not in self._store.index.oversized and self._members.is_up(node):
-            self._expect_fsyncs(number, shard.group, node)
+            self._expect_fsyncs(number, shard, node)
 
     def _shows_write(self, shard: Shard) -> bool:
         """Return whether a leader that counts no writes has just stored one together with a majority."""
@@ -92,9 +91,11 @@ class ReplicaFsyncs:
             for node in writing & self._members.evidence.keys():
                 self._members[node].note_contact()
 
-    def _expect_fsyncs(self, number: int, group: Group, leader: int) -> None:
+    def _expect_fsyncs(self, number: int, shard: Shard, leader: int) -> None:
         """Expect an fsync of each follower, since its leader has had one. Misses count per node and per replica."""
         members = self._members
+        group = shard.group
+        has_written = self._time.now_ms - shard.progress.written_ms <= APPLYING_MS
         opened = []
         overdue = []
         for node, replica in group.replicas.items():
@@ -105,7 +106,10 @@ class ReplicaFsyncs:
                     members.renew_confirmations(node)
                     self._store.to_judge.add(number)
                 continue
-            if node == leader or node not in self._disks.evidence or not members.is_up(node):
+            if node == leader or not members.is_up(node) or not self._disks.expects_fsyncs(node):
+                continue
+            # A node that has never reported an fsync is compared only with writes that get through, and not with votes.
+            if not (has_written or self._disks.has_reported_fsync(node)):
                 continue
             if not self._disks.can_compare(leader, node):
                 continue
