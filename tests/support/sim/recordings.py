@@ -19,6 +19,7 @@ from tests.support.sim.daemon import SimulatedDaemon
 from tests.support.sim.messages import Messages
 from tests.support.sim.node_process import Stream
 from tests.support.sim.score import SAMPLE_MS, Sample, Score
+from tests.support.sim.setups import with_late_daemon, without_node
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
@@ -73,8 +74,15 @@ class RecordedPublishers:
             if "connect" in line:
                 daemon.loop.settle(self.has_unread)
                 incarnation = self._incarnations[node] = line["connect"]["incarnation"]
-                next_seq = self._next_seqs.setdefault((node, incarnation), 1)
-                hello = Hello(node=node, node_name=line["connect"]["name"], incarnation=incarnation, next_seq=next_seq)
+                acked = line["connect"].get("acked_through", 0)
+                next_seq = self._next_seqs.setdefault((node, incarnation), acked + 1)
+                hello = Hello(
+                    node=node,
+                    node_name=line["connect"]["name"],
+                    incarnation=incarnation,
+                    next_seq=next_seq,
+                    acked_through=acked,
+                )
                 stream = self._streams[node] = Stream()
                 stream.task = daemon.loop.create_task(stream.converse(daemon.calls))
                 stream.send(PublishRequest(hello=hello).SerializeToString())
@@ -84,7 +92,10 @@ class RecordedPublishers:
                 events = [each | {"ts_ms": daemon.start_ms + each["ts_ms"]} for each in line["events"]]
                 process = node, self._incarnations[node]
                 message = Events(
-                    first_seq=self._next_seqs[process], sent_ms=daemon.start_ms + line["sent_ms"], events=events
+                    first_seq=self._next_seqs[process],
+                    sent_ms=daemon.start_ms + line["sent_ms"],
+                    events=events,
+                    restated=line.get("restated", False),
                 )
                 self._next_seqs[process] += len(events)
                 self._streams[node].send(PublishRequest(events=message).SerializeToString())
@@ -98,9 +109,14 @@ class Recording(SimulatedDaemon):
     :ivar samples: what the daemon said, twice a second.
     """
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, *, without: str = "", from_ms: int = 0) -> None:
+        """
+        :param without: the name of a node that does not publish.
+        :param from_ms: the daemon receives nothing before this time, as if it started then without a log.
+        """
         super().__init__()
-        self.truth, lines = read_recording(name)
+        self.truth, all_lines = read_recording(name)
+        lines = deque(with_late_daemon(without_node(all_lines, without), from_ms))
         self.samples: list[Sample] = []
         self.score = Score()
         self.messages = Messages(self.folds)
