@@ -69,6 +69,11 @@ class _TickLoop:
         passed_s = (self._monotonic() - self._grid_s + ROUNDING_S) % self._window_s
         return self._window_s - passed_s
 
+    @property
+    def skips_next_tick(self) -> bool:
+        """Whether the loop sleeps beyond the end of the current window."""
+        return self._due_s - self._monotonic() > self._window_s
+
     def late_s(self, now_s: float) -> float:
         """Return how long the next tick is overdue; 0 or less if it is not."""
         return now_s - self._due_s
@@ -118,8 +123,8 @@ class Coalescer(Service):
 
     After each tick it renews the allowance: how many events the nodes may deliver until the next.
 
-    While no messages arrive, the loop sleeps: it is stopped until the log needs an empty window, or until a message
-    arrives.
+    While no messages arrive, the loop sleeps: it is stopped until the log or a reader needs an empty window, or until
+    a message arrives.
 
     :ivar is_overloaded: nodes had used up their allowance before the last tick, and had to wait.
     :ivar failures: the number of ticks that raised an exception. Their events are lost, and the cause is logged.
@@ -214,6 +219,31 @@ class Coalescer(Service):
         if ago_s >= FAILURE_REPORTED_S:
             return None
         return f"a tick failed {ago_s:.0f} s ago: {self._last_failure.error}"
+
+    def is_range_open(self, to_ms: int) -> bool:
+        """Return whether a reader has to wait for windows that start before ``to_ms``, and if so request a window.
+
+        No reader waits for a time in the future. That is judged by the log's clock, which ignores a recent step.
+        """
+        builder = self._builder
+        if to_ms <= builder.complete_before_ms:
+            return False
+        now_ms = self._wall_ms()
+        monotonic_ms = int(self._monotonic() * 1000)
+        if to_ms > builder.peek_log_ms(now_ms, monotonic_ms):
+            return False
+
+        # The open window has no events yet, so it can start after the range. It is up to a second old during a sleep.
+        if not self._inbox.event_count:
+            builder.restart_window(now_ms, monotonic_ms)
+        if to_ms <= builder.complete_before_ms:
+            return False
+
+        # In a shared log, only a stored window that reaches ``to_ms`` proves that no other daemon adds to the range.
+        builder.request_window(to_ms)
+        if self.running and self._loop.skips_next_tick:
+            self._loop.wake()
+        return True
 
     # One tick.
 

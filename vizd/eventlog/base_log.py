@@ -228,6 +228,9 @@ class BaseLog:
 
     # Appending.
 
+    def next_start_ms(self, opened_ms: int) -> int:
+        return opened_ms
+
     def _make_window(self, draft: WindowDraft, position: Position, newest_start_ms: int | None) -> Window:
         """Return ``draft`` as the window after ``position``.
 

@@ -75,6 +75,12 @@ class ILog(Interface):
     def listen(listener: Callable[[Window], None]) -> None:
         """Call ``listener`` with each new window, in order, when it is durable and readable."""
 
+    def next_start_ms(opened_ms: int) -> int:
+        """Return the earliest time at which a window after the head can start.
+
+        :param opened_ms: the start of the next draft that this daemon appends.
+        """
+
     def seal_block() -> None:
         """Compress the next block without waiting for an append. A log that has a thread for this does nothing."""
 

@@ -4,6 +4,7 @@ The coalescer calls ``WindowBuilder.tick`` with the messages and the time.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 
 import msgspec
@@ -83,11 +84,32 @@ class WindowBuilder:
         self._clock = LogClock(start_ms, monotonic_ms + self._suspended_ms)
         self._last_tick = _Instant(start_ms, monotonic_ms)
         self._last_append = self._last_tick
+        self._requested_end_ms = 0
 
     @property
     def quiet_until_ms(self) -> int:
         """When an empty window is due, if no messages arrive; by the monotonic clock of ``tick``."""
-        return self._last_append.monotonic_ms + self.QUIET_MS
+        is_requested = self._last_append.log_ms < self._requested_end_ms
+        quiet_ms = 0 if is_requested else self.QUIET_MS
+        return self._last_append.monotonic_ms + quiet_ms
+
+    @property
+    def complete_before_ms(self) -> int:
+        """The log has stored each window with events that starts before this time."""
+        return self._log.next_start_ms(self._last_tick.log_ms)
+
+    def request_window(self, end_ms: int) -> None:
+        """Let the next tick append a window even without messages, unless one has reached ``end_ms`` already."""
+        self._requested_end_ms = max(self._requested_end_ms, end_ms)
+
+    def peek_log_ms(self, now_ms: int, monotonic_ms: int) -> int:
+        """Return the time of the log. The parameters are those of ``tick``."""
+        # A copy, because a clock that is read every few milliseconds cannot slow down.
+        return self._read_clock(copy(self._clock), now_ms, monotonic_ms).log_ms
+
+    def restart_window(self, now_ms: int, monotonic_ms: int) -> None:
+        """Let the next window with events start now. No message may be waiting. The parameters are as for ``tick``."""
+        self._last_tick = self._read_clock(self._clock, now_ms, monotonic_ms)
 
     def tick(self, messages: Iterable[ReceivedMessage], now_ms: int, monotonic_ms: int) -> None:
         """Append the messages since the last tick.
@@ -95,10 +117,7 @@ class WindowBuilder:
         :param now_ms: the wall clock in milliseconds since the Unix epoch; it may jump.
         :param monotonic_ms: a clock that does not jump.
         """
-        # A single reading can be too low, and the time of the log must not go back.
-        self._suspended_ms = max(self._suspended_ms, self._read_suspended_ms())
-        log_ms = self._clock.read(now_ms, monotonic_ms + self._suspended_ms, log_end_ms=self._log.head.end_ms or 0)
-        now = _Instant(log_ms, monotonic_ms)
+        now = self._read_clock(self._clock, now_ms, monotonic_ms)
         contents = list(self._join_messages(messages))
         if contents:
             self._append(contents, self._last_tick, now)
@@ -106,6 +125,12 @@ class WindowBuilder:
             # An empty window covers all the time since the last window.
             self._append([_Content()], self._last_append, now)
         self._last_tick = now
+
+    def _read_clock(self, clock: LogClock, now_ms: int, monotonic_ms: int) -> _Instant:
+        # A single reading can be too low, and the time of the log must not go back.
+        self._suspended_ms = max(self._suspended_ms, self._read_suspended_ms())
+        log_ms = clock.read(now_ms, monotonic_ms + self._suspended_ms, log_end_ms=self._log.head.end_ms or 0)
+        return _Instant(log_ms, monotonic_ms)
 
     def _join_messages(self, messages: Iterable[ReceivedMessage]) -> Iterator[_Content]:
         """Yield the content of as few windows as the limits allow."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Page, PageLimits, Position, WindowContents
+from vizd.eventlog.window import Gap, Page, PageLimits, Position, WindowContents
 from vizd.messages import websocket as messages
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, SelectedEvents, make_batch, make_message, select_from_windows
@@ -21,7 +21,7 @@ from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
-__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "ReadRequest", "end_of_range", "log_from_ms"]
+__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "RangeWait", "ReadRequest", "end_of_range", "log_from_ms"]
 
 PAGE_LIMITS = PageLimits()
 """The limits of a page of a history: the defaults, with which a page takes about a millisecond."""
@@ -49,7 +49,14 @@ class PageRequest:
     limits: PageLimits
 
 
-ReadRequest = PageRequest | ViewRequest | ScanStep
+@dataclass(frozen=True, slots=True)
+class RangeWait:
+    """A request to wait until the log has the windows that start before ``to_ms``, and then to call ``start``."""
+
+    to_ms: int
+
+
+ReadRequest = PageRequest | ViewRequest | ScanStep | RangeWait
 """What a cursor can need to continue. Its owner serves the request when the reactor has time."""
 
 
@@ -61,7 +68,7 @@ class _FirstBatch(NamedTuple):
 
 
 class HistoryCursor:
-    """One requested history, with the log and the filter as they were at the time of the request.
+    """One requested history, with the filter as it was at the time of the request, and the log as it is at ``start``.
 
     It sends a gap if the start of the range was trimmed, then the state if requested, then one batch for each window
     with events that pass the filter, and at last ``history_end``.
@@ -80,6 +87,8 @@ class HistoryCursor:
         speed: float | None = None,
         state_request: StateRequest = StateRequest.NONE,
         wall_ms: int = 0,
+        *,
+        is_open: bool = False,
     ) -> None:
         """
         :param from_ms: the history has the windows that start at or after this time, and before ``to_ms``.
@@ -87,24 +96,43 @@ class HistoryCursor:
             reads.
         :param state_request: how much of the state is sent first.
         :param wall_ms: the time of the request, in milliseconds since the Unix epoch.
+        :param is_open: the log may still lack windows of the range, so the cursor begins with a ``RangeWait``.
         """
+        self._log = log
+        self._frames = frames
+        self._state_request = state_request
         self._filter = event_filter
         self._encoder = encoder
         self._from_ms = from_ms
         self._to_ms = to_ms
         self._speed = speed
+        self._wall_ms = wall_ms
         self._log_from_ms = log_from_ms(log, wall_ms)
-        self._position = log.position_before_ms(from_ms)
-        self._stop = log.position_before_ms(to_ms)
-        self._gap = trimmed_gap(log, from_ms, to_ms)
+        self._position = log.head
+        self._stop = log.head
+        self._gap: Gap | None = None
         self._parts: deque[SelectedEvents] = deque()
         self._snapshot: Snapshot | None = None
-        if state_request is not StateRequest.NONE:
-            self._snapshot = Snapshot(self._position, event_filter, state_request, encoder, frames, in_history=True)
         self._first_batch: _FirstBatch | None = None
         self._batch_count = 0
         self._event_count = 0
         self.ended = False
+        self._is_waiting = is_open
+        if not is_open:
+            self.start()
+
+    def start(self) -> None:
+        """Find the range in the log."""
+        log = self._log
+        self._is_waiting = False
+        self._log_from_ms = log_from_ms(log, self._wall_ms)
+        self._position = log.position_before_ms(self._from_ms)
+        self._stop = log.position_before_ms(self._to_ms)
+        self._gap = trimmed_gap(log, self._from_ms, self._to_ms)
+        if self._state_request is not StateRequest.NONE:
+            self._snapshot = Snapshot(
+                self._position, self._filter, self._state_request, self._encoder, self._frames, in_history=True
+            )
 
     @property
     def _has_read_all(self) -> bool:
@@ -114,6 +142,8 @@ class HistoryCursor:
         """Return what the cursor needs to continue; ``None``: nothing."""
         if self.ended or self._gap or self._parts:
             return None
+        if self._is_waiting:
+            return RangeWait(self._to_ms)
         if self._snapshot:
             return self._snapshot.next_request()
         if self._has_read_all:
@@ -137,7 +167,7 @@ class HistoryCursor:
 
         :param now_ms: by the monotonic clock.
         """
-        if self.ended:
+        if self.ended or self._is_waiting:
             return None
         if self._gap:
             return 0

@@ -25,7 +25,7 @@ from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
 from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
-from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
+from vizd.stream.history import HistoryCursor, PageRequest, RangeWait, ReadRequest
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.requests import (
     ClientMessage,
@@ -58,16 +58,19 @@ class Session:
         live: ICursor,
         updates: ClientUpdates | None = None,
         history_refusal: Callable[[], str | None] = lambda: None,
+        is_range_open: Callable[[int], bool] = lambda _: False,
     ) -> None:
         """
         :param live: the cursor of the live stream.
         :param updates: ``None``: the client has requested neither findings nor incidents.
         :param history_refusal: returns why the daemon accepts no history now; ``None``: it accepts one.
+        :param is_range_open: returns whether a history that ends at this time has to wait for its newest windows.
         """
         self._updates = updates
         self._log = log
         self._frames = frames
         self._history_refusal = history_refusal
+        self._is_range_open = is_range_open
         self._encoder = encoder
         self._live = live
         self._history: HistoryCursor | None = None
@@ -154,6 +157,7 @@ class Session:
             speed=message.speed,
             state_request=state_request,
             wall_ms=wall_ms,
+            is_open=self._is_range_open(int(message.to_ms)),
         )
 
     def cancel_history(self) -> None:
@@ -250,7 +254,7 @@ class Session:
     def complete_request(self, request: ReadRequest, result: Page | View | None) -> None:
         """Pass on what a cursor has requested. It is ignored if no cursor needs it any more.
 
-        :param result: a page; a view, or ``None`` if it is no longer available; ``None`` for a ``ScanStep``.
+        :param result: a page; a view, or ``None`` if it is no longer available; ``None`` for the other requests.
         """
         cursor = self._cursor_with_request(request)
         if cursor is None:
@@ -266,6 +270,8 @@ class Session:
                     self._replies.append(gap)
             case ScanStep(), _:
                 request.scanner.scan_entries()
+            case RangeWait(), _ if self._history:
+                self._history.start()
 
     def _cursor_with_request(self, request: ReadRequest) -> Cursor | None:
         for cursor in self.cursors:

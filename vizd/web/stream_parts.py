@@ -17,6 +17,7 @@ from vizd.stream.frames import FrameCache
 from vizd.stream.history import log_from_ms
 from vizd.stream.updates import UpdateSource
 from vizd.web.admission import Admission
+from vizd.web.open_ranges import OpenRanges
 from vizd.web.past_states import PastStates
 from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
@@ -38,6 +39,7 @@ class StreamParts:
     """One log, and what its clients share so that the work for a window is not repeated for each of them.
 
     :ivar conflated_streams: the streams that clients with a budget share.
+    :ivar open_ranges: lets a reader wait for the newest windows of its time range.
     :ivar read_slots: limits how many histories are read at a time.
     :ivar monotonic: a monotonic clock, in seconds.
     :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
@@ -50,6 +52,7 @@ class StreamParts:
     log: ILog
     frames: FrameCache
     conflated_streams: ConflatedStreams
+    open_ranges: OpenRanges
     read_slots: ReadSlots
     read_scheduler: ReadScheduler
     past_states: PastStates
@@ -96,6 +99,7 @@ def create_stream_parts(
     max_clients: int,
     reactor_limit: Callable[[], float] = lambda: math.inf,
     is_overloaded: Callable[[], bool] = lambda: False,
+    is_range_open: Callable[[int], bool] = lambda _: False,
     file: FileInfo | None = None,
     allows_compression: bool = True,
 ) -> StreamParts:
@@ -103,6 +107,7 @@ def create_stream_parts(
 
     :param reactor_limit: returns how many clients the reactor can have at present.
     :param is_overloaded: returns whether nodes have to wait.
+    :param is_range_open: ``Coalescer.is_range_open``. The default is for a log that gets no further windows.
     """
     frames = FrameCache(log.epoch)
     clients = Clients(log, max_clients, reactor, monotonic, updates.change_count, reactor_limit=reactor_limit)
@@ -114,6 +119,7 @@ def create_stream_parts(
         log=log,
         frames=frames,
         conflated_streams=ConflatedStreams(conflation_source),
+        open_ranges=OpenRanges(log, is_range_open, reactor, coalesce_ms),
         read_slots=ReadSlots(),
         read_scheduler=read_scheduler,
         past_states=past_states,

@@ -212,6 +212,10 @@ class DiskLog(BaseDiskLog):
         self._write_next_batch()
         self._notify_if_stalled()
 
+    def next_start_ms(self, opened_ms: int) -> int:
+        first_waiting = self._waiting.window_after(self.head.seq)
+        return opened_ms if first_waiting is None else first_waiting.start_ms
+
     def _write_next_batch(self) -> None:
         """Give the writer thread the next batch, if it runs and is idle."""
         if self._batch is not None or not self.is_started:

@@ -213,6 +213,10 @@ class RedisLog(BaseRedisLog):
         self._writer.append_draft(draft.with_limited_marks())
         self._notify_if_stalled()
 
+    def next_start_ms(self, opened_ms: int) -> int:
+        """Return the end of the head. Another daemon may have an older draft, but Redis lets none start before that."""
+        return self._head_ms
+
     async def _write_stream(self, connection: RedisConnection) -> None:
         """Send the waiting windows and all new ones, if Redis still has the log to which they belong."""
         await self._check_position(connection)

@@ -4,11 +4,11 @@ The answer is created page by page. While the client's socket is full, nothing i
 grow with the range. The reactor does other work between two pages, so live windows are not delayed. With ``last``,
 a ``BackwardSearch`` first finds where the answer begins.
 
-``vizd.web.history_formats`` has the formats of the answer.
+``vizd.web.history_formats`` has the formats of the answer. ``vizd.web.open_ranges`` says when it has to wait.
 """
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from twisted.web.server import NOT_DONE_YET, Request
 
@@ -49,6 +49,16 @@ _SPARSE_SHARE = 0.01
 """A shard is *sparse* if it has less than this share of the events. Its events are searched for, which is quick."""
 _SPARSE_PAGE_LIMITS = PageLimits(memory_bytes=4 * PAGE_LIMITS.memory_bytes)
 """The pages of a sparse shard are larger. With usual ones, the turns and writes would add a quarter to the work."""
+
+
+class _Wanted(NamedTuple):
+    """The parameters of a request, parsed."""
+
+    from_ms: int | None
+    to_ms: int | None
+    limit: int | None
+    event_filter: Filter
+    last: int | None
 
 
 class HistoryEndpoint(PacedEndpoint[StreamParts]):
@@ -93,27 +103,28 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
         query = self.query(request)
         from_ms, to_ms = query.range_ms()
         answer_format = select_format(request.requestHeaders.getRawHeaders(b"Accept", []))
+        wanted = _Wanted(from_ms, to_ms, limit=query[_LIMIT], event_filter=query.filter(), last=query[_LAST])
+        if self.start_response(request, answer_format.content_type, vary=b"Accept, Accept-Encoding"):
+            self.run_response(request, self._write_answer(request, wanted, answer_format))
+        return NOT_DONE_YET
+
+    async def _write_answer(self, request: Request, wanted: _Wanted, answer_format: IFormat) -> None:
+        await self.parts.open_ranges.wait_until_complete(wanted.to_ms)
         answer = _Answer(
             log=self.parts.log,
-            from_ms=from_ms,
-            to_ms=to_ms,
-            limit=query[_LIMIT],
-            event_filter=query.filter(),
+            from_ms=wanted.from_ms,
+            to_ms=wanted.to_ms,
+            limit=wanted.limit,
+            event_filter=wanted.event_filter,
             answer_format=answer_format,
             further_totals={
                 "log_from_ms": log_from_ms(self.parts.log, self.parts.now_ms()),
-                **self.parts.outside_field(from_ms, to_ms),
+                **self.parts.outside_field(wanted.from_ms, wanted.to_ms),
             },
         )
-        last = query[_LAST]
-        if self.start_response(request, answer_format.content_type, vary=b"Accept, Accept-Encoding"):
-            self.run_response(request, self._write_answer(request, answer, last))
-        return NOT_DONE_YET
-
-    async def _write_answer(self, request: Request, answer: "_Answer", last: int | None) -> None:
         paced = PacedResponse(request, self.parts.read_scheduler)
-        if last is not None:
-            search = answer.create_search(last)
+        if wanted.last is not None:
+            search = answer.create_search(wanted.last)
             while not search.is_done:
                 async with self.parts.read_slots.hold(self.parts.read_scheduler):
                     await search.step()

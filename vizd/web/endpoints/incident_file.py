@@ -40,6 +40,8 @@ _PIECE_BYTES = 256 * 1024
 """How much of an archived file is read from disk and sent at a time."""
 _UNSAFE_CHARACTERS = re.compile(r"[^\w.-]+", re.ASCII)
 
+_Write = Callable[[], Coroutine[Any, Any, None]]
+
 
 def _parse_part(text: str | None) -> str | None:
     if text is not None and text not in PARTS:
@@ -69,14 +71,18 @@ class _DownloadEndpoint(PacedEndpoint[DaemonParts]):
     def queue_of(self, request: Request) -> ReadSlots:
         return self.parts.file_slots
 
-    def _send(self, request: Request, name: str, write: Callable[[], Coroutine[Any, Any, None]]) -> int:
-        """Answer with a file to download, whose content is written by ``write``."""
+    def _send(self, request: Request, name: str, write: _Write, to_ms: int | None = None) -> int:
+        """Answer with a file to download, whose content is written by ``write``.
+
+        :param to_ms: the end of its time span, if the file is made from the log.
+        """
         request.setHeader(b"Content-Disposition", b'attachment; filename="%s.vizd"' % name.encode())
         if self.start_response(request, b"application/octet-stream"):
-            self.run_response(request, self._write_in_slot(self.queue_of(request), write))
+            self.run_response(request, self._write_in_slot(self.queue_of(request), write, to_ms))
         return NOT_DONE_YET
 
-    async def _write_in_slot(self, slots: ReadSlots, write: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    async def _write_in_slot(self, slots: ReadSlots, write: _Write, to_ms: int | None) -> None:
+        await self.parts.open_ranges.wait_until_complete(to_ms)
         # Unlike a history, a file keeps its slot to the end, because it has states and keyframes in memory.
         async with slots.hold(self.parts.read_scheduler):
             await write()
@@ -128,7 +134,7 @@ class ExportEndpoint(_DownloadEndpoint):
     def get(self, request: Request) -> int:
         from_ms, to_ms = self.query(request).range_ms()
         if_empty = "the daemon has no events of this time span"
-        return self._send(request, "export", partial(self._write_file, request, from_ms, to_ms, if_empty))
+        return self._send(request, "export", partial(self._write_file, request, from_ms, to_ms, if_empty), to_ms)
 
 
 class IncidentFileEndpoint(_DownloadEndpoint):
@@ -169,7 +175,7 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         from_ms = max(0, incident.from_ms - MARGIN_MS)
         to_ms = incident.last_ms(MARGIN_MS)
         if_empty = f"the log no longer contains the events of the incident {incident.id}"
-        return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty))
+        return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty), to_ms)
 
     def _needs_archive(self, incident: Incident, entry: Entry, wanted_part: str | None) -> bool:
         """Return whether a part is requested, or the archive has more of the incident than the log."""

@@ -1,7 +1,8 @@
 """Does the I/O for the session of one WebSocket client.
 
 A session has a cursor for its live stream, and perhaps one for a history. A cursor does no I/O. It only requests what
-it needs next: a page of the log, a past state, or a turn for the next step of a scan through the state.
+it needs next: a page of the log, a past state, a turn for the next step of a scan through the state, or the newest
+windows of a time range.
 
 Each cursor has its own read, so the live stream does not wait for a slow state of a history. A read ends with its
 cursor: nothing is read for a client that has disconnected, or for a history that was cancelled.
@@ -16,9 +17,10 @@ from vizd.eventlog.interfaces import ILog, Trimmed
 from vizd.eventlog.window import Page
 from vizd.state.newest.view import View
 from vizd.stream.budget.remaining_state import RemainingState
-from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
+from vizd.stream.history import HistoryCursor, PageRequest, RangeWait, ReadRequest
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, ViewRequest
+from vizd.web.open_ranges import OpenRanges
 from vizd.web.past_states import PastStates
 from vizd.web.read_slots import Rank, ReadSlots
 from vizd.web.scheduling import ReadScheduler, Urgency
@@ -34,6 +36,7 @@ class ClientReads:
         session: Session,
         log: ILog,
         past_states: PastStates,
+        open_ranges: OpenRanges,
         read_scheduler: ReadScheduler,
         read_slots: ReadSlots,
         on_read: Callable[[], None],
@@ -46,6 +49,7 @@ class ClientReads:
         self._session = session
         self._log = log
         self._past_states = past_states
+        self._open_ranges = open_ranges
         self._read_scheduler = read_scheduler
         self._read_slots = read_slots
         self._on_read = on_read
@@ -111,6 +115,9 @@ class ClientReads:
                     return None
             case ScanStep():
                 # A scan needs no data, only the turn.
+                return None
+            case RangeWait():
+                await self._open_ranges.wait_until_complete(request.to_ms)
                 return None
 
     def _on_error(self, failure: Failure) -> None:

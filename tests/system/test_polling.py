@@ -1,0 +1,101 @@
+"""Clients that poll the history of real daemons receive each event once."""
+
+import ast
+import http.client
+import io
+import re
+import subprocess
+import sys
+import threading
+import time
+from contextlib import closing
+from pathlib import Path
+
+from tests.support.paths import ROOT
+from tests.support.processes.bad_network import numbered, numbers
+from tests.support.processes.child import Child
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher, environment
+from tests.support.processes.incident_files import exported
+from tests.support.processes.shared_case import SharedCase
+from vizd.incident_file.reader import IncidentReader
+
+EVENTS = 20
+PATIENT = "import vizd.web.open_ranges as ranges; ranges.STORE_TIMEOUT_S = 600"
+"""On a busy machine, the store can take longer than the usual timeout."""
+
+
+def now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+class PollingTests(SharedCase):
+    def alone(self, *options: str) -> Daemon:
+        daemon = Daemon(*options, prelude=PATIENT)
+        self.addCleanup(daemon.kill)
+        return daemon
+
+    def check_adjacent_ranges(self, reader: Daemon, node: Publisher) -> None:
+        """Poll while the node sends, and until its last event has arrived."""
+        received: list[int] = []
+        from_ms = 0
+        give_up_s = time.monotonic() + TIMEOUT_S
+        while EVENTS - 1 not in received and time.monotonic() < give_up_s:
+            if node.seq < EVENTS:
+                node.send(numbered(node.seq, 1))
+            to_ms = now_ms()
+            _, answer = reader.get(f"/api/history?from={from_ms}&to={to_ms}")
+            received += [number for batch in answer["batches"] for number in numbers(batch["events"])]
+            from_ms = to_ms
+        self.assertEqual(received, list(range(EVENTS)))
+
+    def test_adjacent_ranges_on_disk(self) -> None:
+        daemon = self.alone(f"--data-dir={Path(self.mktemp()).absolute()}")
+        self.check_adjacent_ranges(daemon, self.publisher(daemon))
+
+    def test_adjacent_ranges_with_a_node_at_another_daemon(self) -> None:
+        self.redis()
+        reader = self.daemon(prelude=PATIENT)
+        writer = self.daemon("--coalesce-ms=200")
+        self.check_adjacent_ranges(reader, self.publisher(writer))
+
+    def test_an_export_until_now_has_the_open_window(self) -> None:
+        daemon = self.alone("--coalesce-ms=1000")
+        node = self.publisher(daemon)
+        node.send(numbered(0, 3))
+        daemon.wait_for_stats(lambda stats: stats["publishers"][0]["received"] == 3)
+        with closing(http.client.HTTPConnection("127.0.0.1", daemon.http_port, timeout=TIMEOUT_S)) as connection:
+            connection.request("GET", f"/api/export?to={now_ms()}")
+            response = connection.getresponse()
+            self.assertEqual(response.status, 200)
+            items = list(IncidentReader(io.BytesIO(response.read())).items())
+        [window] = [content for kind, content in items if kind == "window"]
+        self.assertEqual(numbers(window["events"]), [0, 1, 2])
+
+    def test_no_range_waits_after_the_end_of_a_recording(self) -> None:
+        source = self.alone()
+        node = self.publisher(source)
+        node.send(numbered(0, 3))
+        node.wait_stored()
+        file = Path(self.mktemp()).absolute()
+        file.write_bytes(exported(source).read())
+        daemon = self.alone("--demo-file", str(file))
+        daemon.wait_until(lambda: "stale" in daemon.get("/api/incidents")[1]["summary"])
+        self.assertEqual(daemon.get(f"/api/history?to={now_ms()}")[1]["total_events"], 3)
+
+    def test_the_loop_of_the_manual(self) -> None:
+        daemon = self.alone()
+        node = self.publisher(daemon)
+        [program] = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/http.md").read_text(), re.DOTALL)
+        program = program.replace("localhost:9090", f"127.0.0.1:{daemon.http_port}")
+        program = program.replace("sleep(1)", "sleep(0.01)")
+        process = Child([sys.executable, "-u", "-c", program], stdout=subprocess.PIPE, text=True, env=environment())
+        timeout = threading.Timer(TIMEOUT_S, process.kill)
+        timeout.start()
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        self.addCleanup(timeout.cancel)
+        assert process.stdout is not None
+        for first in range(0, 10, 2):
+            node.send(numbered(first, 2))
+            events = ast.literal_eval(process.stdout.readline())
+            self.assertEqual(numbers(events), [first, first + 1])

@@ -1,0 +1,327 @@
+"""Tests of ``vizd.web.open_ranges``, with the coalescer, a log and the readers, on a simulated clock."""
+
+import json
+import random
+from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any, TypeVar
+
+from twisted.internet.defer import Deferred, ensureDeferred
+from twisted.internet.task import Clock, deferLater
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.coalescer import some_coalescer
+from tests.support.eventlog.disk import InlineWorker
+from tests.support.eventlog.drafts import mark
+from tests.support.events.decoded import followed, fsyncs, memory_log
+from tests.support.processes.bad_network import numbers
+from tests.support.search import SEARCH
+from tests.support.web.fake_sockets import FakeSocketClient
+from tests.support.web.memory_http import Browser
+from tests.support.web.parts import stream_parts_of
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
+from vizd.ingest.inbox import Inbox
+from vizd.web.endpoints.history import HistoryEndpoint
+from vizd.web.open_ranges import STORE_TIMEOUT_S
+from vizd.web.site import Root
+
+T = TypeVar("T")
+
+START_MS = 1_765_000_000_000
+HOUR_MS = 3_600_000
+
+
+class SlowDisk(InlineWorker):
+    """A writer thread whose jobs take the simulated time that ``delay_s`` returns."""
+
+    def __init__(self, clock: Clock, delay_s: Callable[[], float]) -> None:
+        self._clock = clock
+        self.delay_s = delay_s
+
+    def run(self, job: Callable[[], T]) -> Deferred[T]:
+        return deferLater(self._clock, self.delay_s(), job)
+
+
+class Stream:
+    """The stream of a daemon from its inbox to its clients.
+
+    :ivar step_ms: is added to the wall clock.
+    :ivar published: the number of events, which have consecutive numbers.
+    """
+
+    def __init__(self, coalesce_ms: int = 50, directory: Path | None = None) -> None:
+        """:param directory: for a log on ``disk``; ``None``: the log is in memory."""
+        self.clock = Clock()
+        self.step_ms = 0
+        self.published = 0
+        self.disk = SlowDisk(self.clock, lambda: 0)
+        self.log: Any = memory_log()
+        if directory is not None:
+            self.log = DiskLog(directory, "here", HOUR_MS, 1 << 30, self.clock, tuple, monotonic=self.clock.seconds)
+            self.log._start(self.disk, [InlineWorker()])
+        self.inbox = Inbox()
+        builder = WindowBuilder(self.log, START_MS, 0)
+        self.coalescer = some_coalescer(self.inbox, builder, coalesce_ms, self.clock, self.now_ms, sleeps=True)
+        self.around = stream_parts_of(
+            self.log,
+            followed(self.log),
+            has_findings=False,
+            reactor=self.clock,
+            monotonic=self.clock.seconds,
+            wall_ms=self.now_ms,
+            max_clients=10,
+            coalesce_ms=coalesce_ms,
+            is_range_open=self.coalescer.is_range_open,
+        )
+        self._root = Root(self.around.admission)
+        self._root.add_endpoint("/api/history", HistoryEndpoint(self.around))
+        self.coalescer.startService()
+
+    def close(self) -> None:
+        self.coalescer.stopService()
+        closing = ensureDeferred(self.log.close())
+        while not closing.called:
+            self.clock.advance(1)
+
+    def now_ms(self) -> int:
+        return START_MS + round(self.clock.seconds() * 1000) + self.step_ms
+
+    def pass_ms(self, duration_ms: float) -> None:
+        """Run each timer at its own time."""
+        end_s = self.clock.seconds() + duration_ms / 1000
+        while calls := [call.getTime() for call in self.clock.getDelayedCalls() if call.getTime() <= end_s]:
+            self.clock.rightNow = max(min(calls), self.clock.seconds())
+            self.clock.advance(0)
+        self.clock.rightNow = end_s
+
+    def publish(self) -> None:
+        [(facet, fragment)] = fsyncs(1, first=self.published)
+        self.published += 1
+        self.inbox.append_message(ReceivedMessage(mark(self.published, 1), [facet], [fragment], len(fragment)))
+
+    def ask(self, query: str, **headers: str) -> Browser:
+        browser = Browser(self._root, self.clock)
+        browser.ask(f"/api/history?{query}", **headers)
+        self.pass_ms(0)
+        return browser
+
+    def client(self) -> FakeSocketClient:
+        client = FakeSocketClient(self)
+        client.heard()
+        return client
+
+
+def is_answered(browser: Browser) -> bool:
+    return bool(browser.transport.value())
+
+
+def answered_numbers(browser: Browser) -> list[int]:
+    return [number for batch in browser.heard().json["batches"] for number in numbers(batch["events"])]
+
+
+def history_numbers(messages: list[dict[str, Any]]) -> list[int]:
+    batches = [message for message in messages if message["type"] == "batch" and message.get("history")]
+    return [number for batch in batches for number in numbers(batch["data"]["events"])]
+
+
+class StreamCase(SynchronousTestCase):
+    def stream(self, coalesce_ms: int = 50, *, is_on_disk: bool = False) -> Stream:
+        stream = Stream(coalesce_ms, Path(self.mktemp()) if is_on_disk else None)
+        self.addCleanup(stream.close)
+        return stream
+
+    def with_open_window(self, *, is_on_disk: bool = False) -> Stream:
+        """Return a stream 70 ms after its start. Event 0 is in the first window, and event 1 in the open one."""
+        stream = self.stream(is_on_disk=is_on_disk)
+        stream.publish()
+        stream.pass_ms(70)
+        stream.publish()
+        return stream
+
+
+class HttpTests(StreamCase):
+    def test_a_range_until_now_waits_for_the_open_window(self) -> None:
+        stream = self.with_open_window()
+        browser = stream.ask(f"to={stream.now_ms()}")
+        stream.pass_ms(29)
+        self.assertFalse(is_answered(browser))
+        stream.pass_ms(2)
+        self.assertEqual(answered_numbers(browser), [0, 1])
+
+    def test_limit_last_and_other_formats_see_the_open_window(self) -> None:
+        stream = self.with_open_window()
+        until_now = f"to={stream.now_ms()}"
+        limited = stream.ask(f"{until_now}&limit=1")
+        newest = stream.ask(f"{until_now}&last=1")
+        lines = stream.ask(until_now, Accept="application/x-ndjson")
+        stream.pass_ms(50)
+        self.assertEqual(limited.heard().json["next_from"], START_MS + 50)
+        self.assertEqual(answered_numbers(newest), [1])
+        self.assertEqual(json.loads(lines.heard().body.splitlines()[-1])["total_events"], 2)
+
+    def test_ranges_that_are_complete_or_end_later_do_not_wait(self) -> None:
+        stream = self.with_open_window()
+        for query in (f"to={START_MS + 50}", "", f"to={stream.now_ms() + 1}"):
+            self.assertEqual(answered_numbers(stream.ask(query)), [0], query)
+
+    def test_a_sleeping_coalescer_causes_no_wait_and_no_window(self) -> None:
+        stream = self.stream()
+        stream.publish()
+        stream.pass_ms(5_700)
+        head = stream.log.head
+        self.assertEqual(answered_numbers(stream.ask(f"to={stream.now_ms()}")), [0])
+        stream.pass_ms(200)
+        self.assertEqual(stream.log.head, head)
+
+    def test_a_tick_that_overtakes_the_wake_adds_nothing_to_an_answered_range(self) -> None:
+        stream = self.stream()
+        stream.pass_ms(5_700)
+        to_ms = stream.now_ms()
+        self.assertEqual(answered_numbers(stream.ask(f"to={to_ms}")), [])
+        stream.inbox.on_appended = None
+        stream.publish()
+        stream.pass_ms(1_000)
+        self.assertEqual(answered_numbers(stream.ask(f"from={to_ms}")), [0])
+
+    def test_a_range_waits_until_its_windows_are_stored(self) -> None:
+        stream = self.with_open_window(is_on_disk=True)
+        stream.disk.delay_s = lambda: 0.5
+        browser = stream.ask(f"to={stream.now_ms()}")
+        stream.pass_ms(520)
+        self.assertFalse(is_answered(browser))
+        stream.pass_ms(20)
+        self.assertEqual(answered_numbers(browser), [0, 1])
+
+    def test_a_stalled_log_answers_after_the_timeout_with_what_it_has(self) -> None:
+        stream = self.with_open_window(is_on_disk=True)
+        stream.disk.delay_s = lambda: 60
+        browser = stream.ask(f"to={stream.now_ms()}")
+        stream.pass_ms(50 + STORE_TIMEOUT_S * 1000 - 1)
+        self.assertFalse(is_answered(browser))
+        stream.pass_ms(2)
+        self.assertEqual(answered_numbers(browser), [0])
+
+    def test_waiting_requests_do_not_delay_a_complete_range(self) -> None:
+        stream = self.with_open_window(is_on_disk=True)
+        stream.disk.delay_s = lambda: 60
+        stream.pass_ms(100)
+        waiting = [stream.ask(f"to={stream.now_ms()}") for _ in range(20)]
+        self.assertEqual(stream.around.read_slots.pending_count, 0)
+        self.assertEqual(answered_numbers(stream.ask(f"to={START_MS + 50}")), [0])
+        self.assertFalse(any(map(is_answered, waiting)))
+
+    def test_waiting_requests_wake_a_sleeping_coalescer_for_one_window(self) -> None:
+        """A shared log needs this window. Here the requests wait for an empty window that is not stored."""
+        stream = self.stream(is_on_disk=True)
+        stream.disk.delay_s = lambda: 60
+        stream.pass_ms(1_510)
+        appended_count = stream.coalescer.appended_count
+        for _ in range(20):
+            stream.ask(f"to={stream.now_ms()}")
+            stream.pass_ms(1)
+        stream.pass_ms(25)
+        self.assertEqual(stream.coalescer.appended_count, appended_count + 1)
+        stream.pass_ms(500)
+        self.assertEqual(stream.coalescer.appended_count, appended_count + 1)
+
+    def test_a_client_that_disconnects_leaves_no_timer(self) -> None:
+        stream = self.with_open_window()
+        timers = set(stream.clock.getDelayedCalls())
+        stream.ask(f"to={stream.now_ms()}").transport.gone()
+        self.assertEqual(set(stream.clock.getDelayedCalls()), timers)
+        self.assertEqual(stream.around.open_ranges._ends_ms, {})
+
+    def test_a_step_of_the_clock_causes_no_wait(self) -> None:
+        for step_ms, expected in ((HOUR_MS, [0]), (-HOUR_MS, [])):
+            stream = self.with_open_window()
+            stream.step_ms = step_ms
+            self.assertEqual(answered_numbers(stream.ask(f"to={stream.now_ms()}")), expected)
+
+    def test_the_last_tick_of_a_stop_ends_the_wait(self) -> None:
+        stream = self.with_open_window()
+        browser = stream.ask(f"to={stream.now_ms()}")
+        stream.coalescer.stopService()
+        stream.coalescer.tick()
+        stream.pass_ms(0)
+        self.assertEqual(answered_numbers(browser), [0, 1])
+
+
+class WebSocketTests(StreamCase):
+    def test_a_history_until_now_waits_while_other_messages_continue(self) -> None:
+        stream = self.with_open_window()
+        client = stream.client()
+        client.tell(type="history", from_ms=0, to_ms=stream.now_ms())
+        client.tell(type="ping")
+        stream.pass_ms(1)
+        self.assertEqual([message["type"] for message in client.heard()], ["pong"])
+        stream.pass_ms(50)
+        messages = client.heard()
+        self.assertEqual(history_numbers(messages), [0, 1])
+        self.assertEqual((messages[-1]["type"], messages[-1]["events"]), ("history_end", 2))
+
+    def test_a_history_leaves_out_an_open_window_that_starts_before_it(self) -> None:
+        stream = self.with_open_window()
+        client = stream.client()
+        client.tell(type="history", from_ms=START_MS + 60, to_ms=stream.now_ms())
+        stream.pass_ms(50)
+        messages = client.heard()
+        self.assertEqual((history_numbers(messages), messages[-1]["type"]), ([], "history_end"))
+
+    def test_a_waiting_history_can_be_cancelled(self) -> None:
+        stream = self.with_open_window()
+        client = stream.client()
+        client.tell(type="history", from_ms=0, to_ms=stream.now_ms())
+        stream.pass_ms(1)
+        client.tell(type="history_cancel")
+        [end] = client.heard()
+        self.assertEqual((end["type"], end["cancelled"]), ("history_end", True))
+        self.assertEqual(stream.around.open_ranges._ends_ms, {})
+
+
+class PollingTests(SynchronousTestCase):
+    """A client requests adjacent ranges that end now, while events arrive in bursts and pauses."""
+
+    def poll(self, stream: Stream, chance: random.Random) -> list[int]:
+        """Return the numbers that a client receives, by HTTP or WebSocket."""
+        client = stream.client()
+        received: list[int] = []
+        from_ms = START_MS
+        for polls_left in reversed(range(25)):
+            stream.pass_ms(chance.choice([1, 10, 100, 1_500]) * chance.random() if polls_left else 10_000)
+            to_ms = stream.now_ms()
+            if chance.random() < 0.5:
+                browser = stream.ask(f"from={from_ms}&to={to_ms}")
+                while not is_answered(browser):
+                    stream.pass_ms(5)
+                received += answered_numbers(browser)
+            else:
+                client.tell(type="history", from_ms=from_ms, to_ms=to_ms)
+                messages = client.heard()
+                while not any(message["type"] == "history_end" for message in messages):
+                    stream.pass_ms(5)
+                    messages += client.heard()
+                received += history_numbers(messages)
+            from_ms = to_ms
+        return received
+
+    def check(self, seed: int) -> None:
+        chance = random.Random(seed)
+        directory = Path(self.mktemp()) if chance.random() < 0.7 else None
+        with ExitStack() as stack:
+            stream = Stream(chance.choice([10, 50, 250, 1_000, chance.randint(10, 1_000)]), directory)
+            stack.callback(stream.close)
+            # A window can wait for the previous commit and for its own. Together they stay below the timeout.
+            max_delay_s = chance.choice([0, 0.02, 0.9])
+            stream.disk.delay_s = lambda: chance.uniform(0, max_delay_s)
+            at_s = 0.0
+            while at_s < 6:
+                stream.clock.callLater(at_s, stream.publish)
+                at_s += chance.choice([0.001, 0.03, 0.03, 0.03, 0.2, 0.2, 1.5]) * chance.random()
+            received = self.poll(stream, chance)
+            self.assertEqual(received, list(range(stream.published)), f"seed {seed}")
+
+    def test_each_event_arrives_once(self) -> None:
+        for seed in range(round(15 * SEARCH)):
+            self.check(seed)
