@@ -141,7 +141,9 @@ class PendingState:
         """Whether there are live events that have waited for more than ``MAX_STATE_DELAY_MS``."""
         if self._delayed_since is None or self._reader.is_at_head:
             return False
-        delay_ms = (self._log.head.end_ms or 0) - (self._delayed_since.end_ms or 0)
+        # The wait begins with the next window. In a quiet cluster, the previous one can be a second older.
+        first_delayed = self._log.position_after(self._delayed_since.seq + 1) or self._delayed_since
+        delay_ms = (self._log.head.end_ms or 0) - (first_delayed.end_ms or 0)
         return delay_ms > MAX_STATE_DELAY_MS
 
     @property

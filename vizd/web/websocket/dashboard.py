@@ -43,6 +43,8 @@ _logger = Logger("vizd.dashboard", observer=DEBUG_FILTER)
 
 START_RETRY_S = 0.02
 """How often a client that waits for the log checks it. Its stream starts up to this much later than it could."""
+FIRST_MESSAGE_WAIT_S = 0.1
+"""How long the first state waits for a filter: longer than most round trips, and too short for a user to notice."""
 
 # Close codes.
 GOING_AWAY = 1001
@@ -114,6 +116,7 @@ class Dashboard:
         self._requested_position = options.position
         self._starts_paused = options.paused
         self._first_filter = options.filter
+        self._may_send_filter = options.may_send_filter
         # The socket would blame the client for a connection that ``abort`` has ended.
         self._abort_reason: str | None = None
         self._session = Session(
@@ -140,7 +143,7 @@ class Dashboard:
         self._is_full = False
         # The next call of ``_send_frames``.
         self._timer: IDelayedCall | None = None
-        # A new client may have to wait for the log, and then for its turn.
+        # A new client may have to wait for the log, and then for its first message and its turn.
         self._start_wait: Deferred[None] | None = None
         # What it has sent while it waits for the log. These are few, because reading stops during the wait.
         self._early_messages: list[_Message] = []
@@ -197,19 +200,25 @@ class Dashboard:
         )
         monotonic_ms = parts.monotonic() * 1000
         self._session.start_stream(greeting, self._requested_position, monotonic_ms, is_paused=self._starts_paused)
-        if parts.read_scheduler.is_overloaded():
-            self._wait_for_start_turn()
+        if self._may_send_filter or parts.read_scheduler.is_overloaded():
+            self._hold_back_stream()
         else:
             self._send_frames()
 
-    def _wait_for_start_turn(self) -> None:
-        """Send only ``connected`` for now. If a thousand clients started their states at once, none would finish."""
+    def _hold_back_stream(self) -> None:
+        """Send only ``connected`` for now. The stream keeps its position, and a message of the client ends the wait."""
         greeting = self._session.pull(self._parts.monotonic() * 1000)
         assert greeting is not None  # noqa: S101 -- ``start_stream`` has just queued it
         self._socket.send(greeting)
         self._parts.clients.waker.stop_waking(self)
-        turn = self._parts.read_scheduler.schedule_read(Urgency.START)
-        self._continue_after(turn, self._continue_alone)
+        self._continue_after(ensureDeferred(self._wait_before_stream()), self._continue_alone)
+
+    async def _wait_before_stream(self) -> None:
+        if self._may_send_filter:
+            await deferLater(self._parts.reactor, FIRST_MESSAGE_WAIT_S)
+        # If a thousand clients started their states at once, none would finish.
+        if self._parts.read_scheduler.is_overloaded():
+            await self._parts.read_scheduler.schedule_read(Urgency.START)
 
     def _continue_after(self, wait: Deferred[None], next_step: Callable[[], None]) -> None:
         """Call ``next_step`` when ``wait`` fires, unless ``_cancel_start_wait`` is called before."""
@@ -290,7 +299,7 @@ class Dashboard:
         """Send the available frames until the socket is full, or this client has had its share of the iteration."""
         if self._stage not in _SENDING_STAGES:
             return
-        # A client that still waits for its turn gets here if it has sent a message, or the daemon is shutting down.
+        # A client whose stream is held back gets here if it has sent a message, or the daemon is shutting down.
         self._cancel_start_wait()
         session = self._session
         monotonic_ms = self._parts.monotonic() * 1000

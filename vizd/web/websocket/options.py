@@ -24,6 +24,7 @@ class ConnectionOptions:
     :ivar incidents: also send incidents and the summary.
     :ivar paused: start as after a ``pause`` message.
     :ivar interval_ms: send at most one batch in this time; 0: no limit.
+    :ivar may_send_filter: the URL says nothing about the stream, so the first message of the client may be its filter.
     """
 
     encoder: IEncoder
@@ -36,6 +37,7 @@ class ConnectionOptions:
     incidents: bool = False
     paused: bool = False
     interval_ms: int = 0
+    may_send_filter: bool = False
 
     def create_cursor(self, parts: StreamParts) -> ICursor:
         """Return the cursor of the live stream: the object that follows the log and makes the client's batches."""
