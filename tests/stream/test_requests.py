@@ -180,6 +180,18 @@ class MalformedTests(SynchronousTestCase):
             "unknown type 'subscribe': use one of filter, pause, resume, history, history_cancel, ping",
         )
 
+    def test_the_error_for_an_id_in_quotes_asks_for_a_number(self) -> None:
+        for name in ("nodes", "shards"):
+            why = self.refusal(json.dumps({"type": "filter", name: ["not:2", "1"]}).encode(), False)
+            remedy = 'use a number without quotes, such as 3, or "not:3" to leave it out'
+            self.assertEqual((why.code, str(why)), ("invalid", f"filter: {name}[1] is the string '1': {remedy}"))
+
+    def test_the_error_for_json_in_a_binary_frame_asks_for_a_text_frame(self) -> None:
+        for payload in (b'{"type":"pause"}', b'\n {"type": "pause"}'):
+            why = self.refusal(payload, True)
+            text = "not MessagePack: this binary frame starts like JSON: send JSON in a text frame"
+            self.assertEqual((why.code, str(why)), ("malformed", text))
+
     def test_other_values_than_maps_are_refused(self) -> None:
         for value in (None, True, 1, 1.5, "ping", [], ["ping"], [{"type": "ping"}]):
             for payload, is_binary in ((json.dumps(value).encode(), False), (msgpack.packb(value), True)):

@@ -5,6 +5,7 @@ schema. Unknown keys are ignored, so that newer clients work with older daemons.
 """
 
 import math
+import re
 from decimal import Decimal
 from typing import Annotated, Any, Literal, get_args
 
@@ -26,7 +27,10 @@ __all__ = [
     "parse_message",
 ]
 
-_Id = Annotated[int, msgspec.Meta(ge=0, le=MAX_ID)] | Annotated[str, msgspec.Meta(pattern=f"^{ID_EXCLUSION}[0-9]+$")]
+_EXCLUDED_ID = re.compile(f"^{ID_EXCLUSION}[0-9]+$")
+"""``_check_ids`` applies this pattern, because the error of msgspec would only quote it."""
+_ExcludedId = Annotated[str, msgspec.Meta(extra_json_schema={"pattern": _EXCLUDED_ID.pattern})]
+_Id = Annotated[int, msgspec.Meta(ge=0, le=MAX_ID)] | _ExcludedId
 """A node or a shard: ``3``, or ``"not:3"`` to leave it out."""
 _Double = Annotated[float, msgspec.Meta(extra_json_schema={"format": "double"})]
 """Without the format, a generated client may use a float32, which is too coarse for a time."""
@@ -128,6 +132,9 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
         message = msgspec.convert(fields, ClientMessage)
     except (msgspec.ValidationError, RecursionError) as why:
         raise InvalidMessage("invalid", f"{message_type}: {why}") from None
+    if isinstance(message, FilterMessage):
+        _check_ids("nodes", message.nodes)
+        _check_ids("shards", message.shards)
     if isinstance(message, HistoryMessage):
         return _checked_history(message)
     return message
@@ -142,6 +149,8 @@ def _decode(payload: bytes, is_binary: bool) -> Any:
         encoding = "MessagePack" if is_binary else "JSON"
         # Many errors of msgpack have an empty text.
         reason = str(why) or type(why).__name__
+        if is_binary and payload.lstrip().startswith(b"{"):
+            reason = "this binary frame starts like JSON: send JSON in a text frame"
         raise InvalidMessage("malformed", f"not {encoding}: {reason}") from None
 
 
@@ -166,6 +175,14 @@ def _unpack_extension(code: int, data: bytes) -> msgpack.ExtType | None:
         raise ValueError("it has a record of msgpackr: use pack(), or new Packr({useRecords: false})")
     is_undefined = code == 0 and data == b"\0"
     return None if is_undefined else msgpack.ExtType(code, data)
+
+
+def _check_ids(name: str, ids: list[int | str] | None) -> None:
+    for index, item in enumerate(ids or ()):
+        if isinstance(item, str) and not _EXCLUDED_ID.match(item):
+            problem = f"{name}[{index}] is the string {item[:_MAX_QUOTED_CHARACTERS]!r}"
+            remedy = f'use a number without quotes, such as 3, or "{ID_EXCLUSION}3" to leave it out'
+            raise InvalidMessage("invalid", f"filter: {problem}: {remedy}")
 
 
 def _checked_history(message: HistoryMessage) -> HistoryMessage:
