@@ -15,6 +15,7 @@ from vizd.web.base_endpoint import Endpoint
 from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.http_channel import (
     HEADERS_TIMEOUT_S,
+    IDLE_TIMEOUT_S,
     MAX_HEADER_BYTES,
     MAX_INVALID_ESCAPES,
     MAX_PARAMETERS,
@@ -303,7 +304,7 @@ class SiteTests(SynchronousTestCase):
     def test_an_idle_connection_times_out(self) -> None:
         self.clock.advance(HEADERS_TIMEOUT_S - 1)
         self.browser.get("/api/stats")
-        self.clock.advance(REQUEST_TIMEOUT_S - 1)
+        self.clock.advance(IDLE_TIMEOUT_S - 1)
         self.assertFalse(self.browser.transport.is_gone)
         self.clock.advance(1)
         self.assertTrue(self.browser.transport.is_gone)
@@ -311,6 +312,18 @@ class SiteTests(SynchronousTestCase):
         self.clock.advance(HEADERS_TIMEOUT_S)
         self.assertTrue(silent.transport.is_gone)
         self.assertEqual(self.clock.getDelayedCalls(), [])
+
+    def test_a_client_that_asks_once_a_minute_keeps_its_connection(self) -> None:
+        for _ in range(3):
+            self.assertEqual(self.browser.get("/api/stats").status, 200)
+            self.clock.advance(61)
+            self.assertFalse(self.browser.transport.is_gone)
+
+    def test_a_slow_body_of_a_later_request_times_out(self) -> None:
+        self.browser.get("/api/stats")
+        self.browser.send(b"POST /api/stats HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000\r\n\r\n")
+        self.clock.advance(REQUEST_TIMEOUT_S)
+        self.assertTrue(self.browser.transport.is_gone)
 
     def test_slow_headers_of_a_later_request_time_out(self) -> None:
         self.browser.get("/api/stats")

@@ -39,7 +39,9 @@ __all__ = [
 HEADERS_TIMEOUT_S = 10
 """The time for the headers of a request. It starts with the connection, and for later requests with the first byte."""
 REQUEST_TIMEOUT_S = 60
-"""The time for the body of a request, and the time that a connection may be idle between two requests."""
+"""The time for the body of a request."""
+IDLE_TIMEOUT_S = 75
+"""The time between two requests. It is above the common interval of 60 s, so that no close meets the next request."""
 MAX_HEADER_BYTES = 128 * 1024
 """The size of the request line and all headers together. A filter by 10,000 nodes fits in the request line."""
 MAX_PARAMETERS = 1_100
@@ -198,6 +200,8 @@ class HttpConnection(HTTPChannel):
 
     def allContentReceived(self) -> None:
         self.site.connections.mark_answering(self)
+        # Twisted suspends the current timeout during the answer, and starts it again afterwards.
+        self.setTimeout(IDLE_TIMEOUT_S)
         super().allContentReceived()
 
     def checkPersistence(self, request: Any, version: bytes) -> bool:
