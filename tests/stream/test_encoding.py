@@ -138,3 +138,11 @@ class EncoderTests(SynchronousTestCase):
             verifyObject(IEncoder, encoder)
         self.assertEqual((JSON.is_binary, MESSAGEPACK.is_binary), (False, True))
         self.assertNotEqual(JSON.name, MESSAGEPACK.name)
+
+
+class FloatTests(SynchronousTestCase):
+    def test_an_f32_is_its_shortest_decimal_as_a_float_64(self) -> None:
+        for ratio in (0.9, 0.5, 1.0, 0.0):
+            _, text = window_event("Cache", name="block", hit_ratio=ratio)
+            [packed] = MESSAGEPACK.events([text])
+            self.assertIn(b"hit_ratio\xcb" + struct.pack(">d", ratio), packed)

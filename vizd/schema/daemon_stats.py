@@ -155,11 +155,16 @@ STATS = (
         lambda daemon: daemon.log.head.total_events - daemon.log.oldest.total_events,
     ),
     Statistic("buffer_bytes", COUNT, "size of the log in bytes", lambda daemon: daemon.log.memory_bytes),
-    Statistic("retention_ms", COUNT, "how long the log keeps events", lambda daemon: daemon.log.retention_ms),
+    Statistic(
+        "retention_ms",
+        COUNT,
+        "the time span that the log has stored so far, from its oldest to its newest window",
+        lambda daemon: daemon.log.retention_ms,
+    ),
     Statistic(
         "retention_bound",
         string_enum(("minutes", "bytes")),
-        "the limit that determines `retention_ms`: `minutes` or `bytes`",
+        "the limit up to which `retention_ms` grows: `minutes` or `bytes`",
         lambda daemon: "bytes" if daemon.log.is_trimmed_by_size else "minutes",
     ),
     Statistic("oldest_event_ms", nullable(MS), "start of the log", lambda daemon: daemon.log.oldest_event_ms),
