@@ -6,7 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
 from tools.samples import sample
-from vizd.cli.event_text import TYPE_LABELS, event_text, subject_text, with_known_nodes
+from vizd.cli.event_text import TYPE_LABELS, event_text, event_text_with_reporter, subject_text, with_known_nodes
 from vizd.cli.shard_text import shard_text
 from vizd.client.timestamps import clock
 from vizd.events.catalogue import KINDS
@@ -53,9 +53,24 @@ class EventTextTests(SynchronousTestCase):
         ):
             self.assertEqual(line(event), text)
 
+    def test_an_event_about_another_node_names_its_publisher_once(self) -> None:
+        for name, fields, text in (
+            ("Swim.Suspect", {"node": 5}, "suspect, reported by N2"),
+            ("Swim.Leave", {"node": 2}, "left"),
+            ("Raft.VoteReq", {"from": 5}, "N5 asks for votes, term 0, reported by N2"),
+            ("Raft.VoteGranted", {"from": 5}, "N5 votes for N2, term 0"),
+            ("Raft.LeaderElected", {"node": 5}, "N5 elected, term 0, reported by N2"),
+            ("Raft.LeaderElected", {"node": 2}, "N2 elected, term 0"),
+            ("Watch.Peer", {"node": 5}, "listed as a member by N2"),
+            ("Shard.Plan", {"shard": 5}, "move planned"),
+        ):
+            event = event_json(name, publisher=2, **fields)
+            self.assertEqual(event_text_with_reporter(event, "N{}".format), text)
+
     def test_an_event_of_a_newer_daemon_is_described_by_its_kind(self) -> None:
         newer = {"ts": 0, "node": 1, "event": {"type": "Spline", "data": {"kind": {"kind": "Reticulated"}}}}
         self.assertEqual(line(newer), "Spline | N1 | Reticulated")
+        self.assertEqual(event_text_with_reporter(newer, str), "Reticulated")
 
     def test_every_kind_has_a_text(self) -> None:
         for kind in KINDS:

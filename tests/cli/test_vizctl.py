@@ -261,6 +261,19 @@ class RareAnswerTests(VizctlCase):
         self.assertEqual(self.run_with(daemon, "history")[0], [missing, EVENT_LINE])
         self.assertEqual(json.loads(self.run_with(daemon, "history", "--json")[0][0]), {"gap": GAP})
 
+    def test_the_text_names_the_reporter_of_an_event_and_csv_has_it_in_a_column(self) -> None:
+        reports = [EVENT | {"node": reporter} for reporter in (2, 3)]
+        history = [WINDOW | {"events": reports}, {"total_events": 2, "next_from": None}]
+        daemon = ScriptedDaemon(
+            self, stats=[{"newest_event_ms": 1_050}], history=[history], state=[STATE | {"events": reports[:1]}]
+        )
+        self.assertEqual(
+            self.run_with(daemon, "history")[0],
+            [f"{EVENT_LINE}, reported by node 2", f"{EVENT_LINE}, reported by node 3"],
+        )
+        self.assertIn("alive, reported by node 2", self.run_with(daemon, "state")[0][1])
+        self.assertIn(",2,,Swim,Alive,,alive,", self.run_with(daemon, "history", "--csv")[0][1])
+
     def test_tail_reports_each_stall_once_and_prints_only_stored_events(self) -> None:
         early = BATCH | {"provisional": True}
         coverage = [{"nodes": [{"node": 2, "name": "db-2"}]}]

@@ -16,6 +16,7 @@ __all__ = [
     "NameOf",
     "event_class_of",
     "event_text",
+    "event_text_with_reporter",
     "fields_of",
     "kind_of",
     "subject_text",
@@ -28,6 +29,10 @@ _SHARD_FIELDS = {event_type.name: event_type.subject_shard for event_type in TYP
 """For each type whose events are about a shard, the field with that shard."""
 _TEMPLATES = {(kind.type.name, kind.name): parse_template(kind, kind.text) for kind in KINDS}
 """The template of each kind, by the names of its type and of the kind. ``vizd.events.text_template`` has the syntax."""
+_REPORTED_NODE_FIELDS = {
+    (kind.type.name, kind.name): kind.subject or kind.type.subject for kind in KINDS if "{publisher" not in kind.text
+}
+"""The field with the node that a kind is about, or empty. Kinds whose text always names the publisher are left out."""
 _BINARY_UNITS = ("B", "KiB", "MiB", "GiB", "TiB", "PiB")
 _BYTE_UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
 
@@ -100,6 +105,17 @@ def event_text(event: Mapping[str, Any], name_of: NameOf) -> str:
     fields["publisher"] = event["node"]
     parts = (*template.text, template.separator, *template.value)
     return escape_unprintable("".join(_part_text(part, fields, name_of) for part in parts))
+
+
+def event_text_with_reporter(event: Mapping[str, Any], name_of: NameOf) -> str:
+    """Return the text of an event. If it is about another node than its publisher, the text names the publisher."""
+    text = event_text(event, name_of)
+    publisher = event["node"]
+    node_field = _REPORTED_NODE_FIELDS.get((event["event"]["type"], kind_of(event)), "")
+    reported_node = fields_of(event).get(node_field, publisher)
+    if reported_node == publisher:
+        return text
+    return f"{text}, reported by {name_of(publisher)}"
 
 
 def _part_text(part: Part, fields: Mapping[str, Any], name_of: NameOf) -> str:

@@ -14,7 +14,7 @@ import click
 import msgspec
 from rich.console import Console
 
-from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text, subject_text, with_known_nodes
+from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text_with_reporter, subject_text, with_known_nodes
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH, is_shell_command
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
 from vizd.cli.table_text import list_lines, next_steps, wrapped_rows
@@ -101,7 +101,7 @@ class Output:
         time = time_text(event["ts"])
         subject = subject_text(event, self.node_name)
         colour = _EVENT_COLOURS.get(event_class_of(event))
-        text = _coloured(event_text(event, self.node_name), colour)
+        text = _coloured(event_text_with_reporter(event, self.node_name), colour)
         if self._is_narrow:
             return f"{time[TIME_OF_DAY]} {subject} {text}"
         if "shard" in event:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import click
 
-from vizd.cli.event_text import TYPE_LABELS, NameOf, event_text, subject_text, with_known_nodes
+from vizd.cli.event_text import TYPE_LABELS, NameOf, event_text_with_reporter, subject_text, with_known_nodes
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.lookup import load_node_names, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
@@ -130,7 +130,7 @@ def _event_row(event: Mapping[str, Any], name_of: NameOf) -> _Row:
     return _Row(
         type=TYPE_LABELS.get(type_name, type_name),
         subject=subject_text(event, name_of),
-        text=event_text(event, name_of),
+        text=event_text_with_reporter(event, name_of),
         since=time_text(event["ts"]),
     )
 
