@@ -126,6 +126,11 @@ class EventTests(DeadNodeCase):
         page.press(Keys.ESCAPE)
         self.wait_for_past_death(page)
 
+    def test_a_number_after_a_shard_selects_a_further_shard(self) -> None:
+        table = EventTable(self.open("/?events=true"))
+        table.type_filter("shard 3 and 4")
+        self.assertEqual({(row.shard, row.node) for row in table.loaded_rows()}, {("3", "node 1"), ("4", "node 2")})
+
     def test_the_row_of_a_death_and_its_link_show_the_dead_node(self) -> None:
         page = self.open_incident()
         page.press("e")

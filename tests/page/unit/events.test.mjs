@@ -9,6 +9,7 @@ import { LIVE_ROWS, LiveRows } from "../../../vizd/page/events/live-rows.js";
 import { KEPT_ROWS, LogRows } from "../../../vizd/page/events/log-rows.js";
 import { hintOf } from "../../../vizd/page/events/notes.js";
 import { findRow, placeOfId, rowsOfBatch } from "../../../vizd/page/events/rows.js";
+import { textOf } from "../../../vizd/page/events/subject.js";
 import { laneName } from "../../../vizd/page/storage/words.js";
 import { EVENT_TYPES } from "../../../vizd/page/text/event-texts.js";
 import { elected, lsm } from "./daemon-data.mjs";
@@ -26,6 +27,36 @@ test("a filter has nodes by name, label or number, shards, and exclusions", () =
   assert.equal(query("_b_ -node 3 -0").nodes, "4294967295,not:3,not:0");
   assert.equal(query("s7 shard12, -shard 2").shards, "7,12,not:2");
   assert.equal(parseTerms("nobody", NODES)[0].field, undefined);
+});
+
+test("a number after a comma, and or or continues a list of shards or nodes, with its minus", () => {
+  const expected = {
+    "shard 2 and 4": ["2,4", ""],
+    "shard 2, 4": ["2,4", ""],
+    "s2 or 4": ["2,4", ""],
+    "Shards 0, 5, and 10 on nodes 3 and 4": ["0,5,10", "3,17"],
+    "-shard 2 and 4": ["not:2,not:4", ""],
+    "-nodes 1 and 2": ["", "not:1,not:2"],
+    "shard 2 and node 3": ["2", "3"],
+    "shard 2 on 4": ["2", "4"],
+    "shard 2 4": ["2", "4"],
+    "shard 2, -4": ["2", "not:4"],
+    "4, shard 2": ["2", "4"],
+    "shard 2, stall, 4": ["2", "4"],
+  };
+  for (const [text, lists] of Object.entries(expected)) {
+    const { shards, nodes } = query(text);
+    assert.deepEqual([shards, nodes], lists, text);
+  }
+  assert.match(hintOf(parseTerms("shard 2 4", NODES)), /^“4” selects a node/);
+  assert.equal(hintOf(parseTerms("shard 2 and 4", NODES)), "");
+  assert.equal(queryOf(parseTerms("s2, 4", [{ id: 7, name: "s2", label: "s2" }]), true).nodes, "7,4");
+});
+
+test("the number of a node that the page writes continues no list", () => {
+  assert.equal(withChoice("shard 2 and 4", { field: "nodes", value: 5 }, NODES), "5, shard 2, shard 4");
+  assert.equal(withChoice("s2 9", { field: "types", value: "Wal" }, NODES), "9, s2, Wal");
+  assert.equal(textOf("nodes", [3, 5], NODES), "5, node 3");
 });
 
 test("a filter has types and kinds in any case, or a part of their names", () => {

@@ -15,8 +15,8 @@ export const NO_FILTER = { text: "", hasGauges: true };
 
 /** The titles with several words. */
 const LONG_TITLES = TITLES.map(([pattern]) => pattern).filter((pattern) => pattern.includes(" "));
-/** `node 3`, `shard 7` and a title count as one word. */
-const WORD = new RegExp(String.raw`-?\b(?:(?:node|shard) \d+\b|(?:${LONG_TITLES.join("|")})\b:?)|[^\s,]+`, "gi");
+/** `node 3`, `shards 7` and a title count as one word. */
+const WORD = new RegExp(String.raw`-?\b(?:(?:node|shard)s? \d+\b|(?:${LONG_TITLES.join("|")})\b:?)|[^\s,]+`, "gi");
 /** `and` and `or` separate terms as a comma does. */
 const SEPARATOR = /,|\s(?:and|or)\s/i;
 /** Articles, prepositions and conjunctions. `without`, `except` and `but` are refused: ignoring them inverts a filter. */
@@ -26,6 +26,8 @@ export const STOP_WORD =
 const SHARD = /^s(?:hard)?[- ]?(\d{1,10})$/;
 /** `3`, `n3` or `node 3`. */
 const NODE = /^(?:n|node )?(\d{1,10})$/;
+/** A text that begins with a number as a word of its own. */
+const NUMBER_FIRST = /^\s*\d+(?!\S)/;
 
 /**
  * The terms of a text. A word that names nothing has no `field`.
@@ -33,16 +35,38 @@ const NODE = /^(?:n|node )?(\d{1,10})$/;
  * @returns {{word: string, isExcluded: boolean, field?: string, values?: any[]}[]}
  */
 export function parseTerms(text, nodes) {
-  return text.split(SEPARATOR).flatMap((part) => {
-    const terms = [];
-    for (const word of searchWords(part, nodes)) {
-      const term = termOf(word, nodes);
-      const phrase = joined(terms.at(-1), term);
-      if (phrase) terms.pop();
-      terms.push(phrase ?? term);
-    }
-    return terms;
-  });
+  const terms = [];
+  for (const part of text.split(SEPARATOR)) {
+    const prefix = NUMBER_FIRST.test(part) ? listPrefix(terms.at(-1)) : "";
+    terms.push(...termsOfPart(prefix + part.trimStart(), nodes));
+  }
+  return terms;
+}
+
+/** What a number after a separator takes from the term before it: `-shard 2 and 4` is `-shard 2, -shard 4`. */
+function listPrefix(before) {
+  const minus = before?.isExcluded ? "-" : "";
+  if (before?.field === "shards") return `${minus}shard `;
+  return before?.lastName.startsWith("node ") ? `${minus}node ` : "";
+}
+
+/** The terms of a text without separators. */
+function termsOfPart(part, nodes) {
+  const terms = [];
+  for (const word of searchWords(part, nodes)) {
+    const term = termOf(word, nodes);
+    const phrase = joined(terms.at(-1), term);
+    if (phrase) terms.pop();
+    terms.push(phrase ?? term);
+  }
+  return terms;
+}
+
+/** The text that has these words as terms. A number comes first, because it would continue a list of shards or nodes. */
+export function joinWords(words) {
+  const numbers = words.filter((word) => NUMBER_FIRST.test(word));
+  const others = words.filter((word) => !NUMBER_FIRST.test(word));
+  return [...numbers, ...others].join(", ");
 }
 
 /** The words of a text, without its stop words. */
@@ -61,7 +85,8 @@ function searchWords(text, nodes) {
 }
 
 function termOf(word, nodes) {
-  const lower = word.toLowerCase();
+  // A list can begin with a plural, as in `nodes 1 and 2`.
+  const lower = word.toLowerCase().replace(/(?<=node|shard)s(?= \d)/, "");
   // The name of a node can begin with a minus.
   const isExcluded = lower.startsWith("-") && findNode(lower, nodes) === undefined;
   const name = isExcluded ? lower.slice(1) : lower;
@@ -144,7 +169,7 @@ export function withChoice(text, /** @type {Choice} */ { field, value, isExclude
   const kept = parseTerms(text, nodes).filter((term) => !isReplaced(term));
   const words = kept.map((term) => term.word);
   if (value !== undefined) words.push((isExcluded ? "-" : "") + wordOf(field, value, nodes));
-  return words.join(", ");
+  return joinWords(words);
 }
 
 /** The values of a field that `terms` include, or that they exclude. */

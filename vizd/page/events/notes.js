@@ -36,8 +36,9 @@ export function hintOf(terms) {
     return "“not” selects the rows with this word. A minus leaves something out, as in -Wal.";
   }
   if (terms.some((term) => /compactions? L\d/i.test(term.word))) return `All levels match. ${NO_VALUES}`;
-  // In `term 2`, the number looks like a value.
-  const number = terms.find((term, index) => isBareNumber(term) && terms[index - 1]?.field === "types");
+  // In `term 2`, the number looks like a value, and in `shard 2 4` like a shard.
+  const isMisleading = (before) => ["types", "shards"].includes(before?.field);
+  const number = terms.find((term, index) => isBareNumber(term) && isMisleading(terms[index - 1]));
   return number ? numberText(number) : "";
 }
 

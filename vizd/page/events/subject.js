@@ -1,5 +1,5 @@
 /** What the table is about when it opens: the open nodes or shard, or the step of an incident at the shown time. Pure. */
-import { wordOf } from "./filter.js";
+import { joinWords, wordOf } from "./filter.js";
 
 /** The daemon names at most this many nodes or shards of a step, so such a list may lack some. */
 const MAX_NAMED = 100;
@@ -22,5 +22,5 @@ export function stepText({ subject }, nodes) {
 /** The text of the filter for some nodes or shards. */
 export function textOf(field, values, nodes) {
   if (values.length >= MAX_NAMED) return "";
-  return values.map((value) => wordOf(field, value, nodes)).join(", ");
+  return joinWords(values.map((value) => wordOf(field, value, nodes)));
 }
