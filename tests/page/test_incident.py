@@ -32,6 +32,29 @@ _FASTER_TIMEOUT = """
 const original = setTimeout
 window.setTimeout = (act, ms) => original(act, ms === 15_000 ? window.silenceMs ?? ms : ms)
 """
+_CLICK_TWICE_WITH_SLOW_SEARCH = """
+const [step, plainFetch] = [arguments[0], fetch]
+const {promise: released, resolve: release} = Promise.withResolvers()
+const frame = () => new Promise(requestAnimationFrame)
+// The search waits until the page has got the answer about the step's own time, and has been drawn again.
+window.fetch = async (url, options) => {
+    if (!url.pathname.endsWith('api/incidents') || !url.searchParams.has('at')) return plainFetch(url, options)
+    if (url.searchParams.has('from')) return released.then(() => plainFetch(url, options))
+    const response = await plainFetch(url, options)
+    await response.clone().json()
+    frame().then(() => step.dispatchEvent(new Event('pointerenter'))).then(frame).then(frame).then(release)
+    return response
+}
+window.seen = []
+const text = selector => document.querySelector(selector).textContent.replace(/\\d\\d:\\d\\d:\\d\\d/, 'TIME')
+new MutationObserver(() => {
+    if (document.documentElement.dataset.mode !== 'past') return
+    const shown = ['#headline', '[data-node="3"] .status', '#shards-note'].map(text).join(' | ')
+    if (shown !== seen.at(-1)) seen.push(shown)
+}).observe(document.body, {subtree: true, childList: true, characterData: true})
+step.click()
+step.click()
+"""
 _ICON = "return document.querySelector('link[rel=icon]').href"
 _HIDE = """
 Object.defineProperty(document, 'hidden', {get: () => true})
@@ -125,6 +148,16 @@ class EventTests(DeadNodeCase):
         self.assertEqual(table.parameter("at"), str(at_ms))
         page.press(Keys.ESCAPE)
         self.wait_for_past_death(page)
+
+    def test_a_step_is_loading_until_the_page_has_the_answer_that_includes_it(self) -> None:
+        page = self.open_incident()
+        text = "Swim confirmed node 3 as dead."
+        (step,) = page.wait_for("it is listed", lambda: [each for each in page.find(".step") if text in each.text])
+        page.run(_CLICK_TWICE_WITH_SLOW_SEARCH, step)
+        self.wait_for_past_death(page)
+        first, *later = page.run("return seen")
+        self.assertEqual(first, "Loading TIME. | loading | loading")
+        self.assertEqual([each for each in later if not each.startswith("At TIME: Node 3 died")], [])
 
     def test_a_number_after_a_shard_selects_a_further_shard(self) -> None:
         table = EventTable(self.open("/?events=true"))

@@ -61,7 +61,7 @@ export class PageState {
   /** The node and the step of an incident that the pointer is at. */
   pointedNode;
   pointedStep;
-  /** The last `step` that the user has gone to, and `knownAt`, the time at which the daemon knew it. */
+  /** The last `step` that the user has gone to, `knownAt`, when the daemon knew it, and whether it `isSearching` that. */
   visit;
   /** @type {import("./net/live-stream.js").LiveStream} */
   liveStream;
@@ -160,11 +160,20 @@ export class PageState {
     return !this.time.isLive && this.time.instant < this.oldestAt;
   }
 
+  /** Whether the user has gone to a step, and the first answer that includes it has not arrived yet. */
+  get #awaitsStep() {
+    const { visit, time, pastAnswer } = this;
+    if (!visit) return false;
+    if (visit.isSearching) return time.instant === visit.step.at_ms;
+    // An answer about a time that is only near can be from before the step.
+    return time.instant === visit.knownAt && pastAnswer?.at !== visit.knownAt;
+  }
+
   /** What the daemon has answered about the shown time in the past; undefined: nothing yet. */
   get #answerForShownTime() {
     const { pastAnswer, time } = this;
     const isNear = pastAnswer && Math.abs(pastAnswer.at - time.instant) < PAST_HOLDS_MS;
-    return isNear ? pastAnswer : undefined;
+    return isNear && !this.#awaitsStep ? pastAnswer : undefined;
   }
 
   /** The daemon's summary at the shown time; undefined: it has not arrived yet. */
@@ -197,7 +206,7 @@ export class PageState {
   /** Whether the page shows an earlier time, whose verdicts have not arrived yet. */
   get lacksVerdicts() {
     if (this.time.isLive) return false;
-    return !this.hasHistory || this.store.clusterHistory.isOmitted(this.judgedAt);
+    return !this.hasHistory || this.#awaitsStep || this.store.clusterHistory.isOmitted(this.judgedAt);
   }
 
   /** The incidents at the shown time, as they were then. */

@@ -193,13 +193,16 @@ export class Page extends PageState {
 
   /** Go to the time of a step, and from there to the first time at which the daemon knew it. */
   async goToStep(step) {
-    // The visit of the same step stays, so that Back from its events finds the step again.
-    if (!this.visit || !isSameStep(this.visit.step, step)) this.visit = { step, knownAt: step.at_ms };
     this.#goWithIncident(step.at_ms);
+    // The time that was found for the same step stays, so that Back from its events finds the step again.
+    const isRepeated = this.visit && isSameStep(this.visit.step, step);
     // The events of a step are at its own time.
-    if (this.selection.hasEvents || this.isBeforeBuffer) return;
-    const { visit } = this;
+    const isSearching = !this.selection.hasEvents && !this.isBeforeBuffer;
+    const visit = { step, knownAt: isRepeated ? this.visit.knownAt : step.at_ms, isSearching };
+    this.visit = visit;
+    if (!isSearching) return;
     const knownAt = await this.fetches.past.timeWith(step);
+    visit.isSearching = false;
     const hasMovedOn = this.visit !== visit || this.time.instant !== step.at_ms || this.selection.hasEvents;
     if (hasMovedOn) return;
     this.#goWithIncident(knownAt);

@@ -89,6 +89,22 @@ test("a row gets the first summary with the verdict of its window, and no later 
   assert.deepEqual([await judgedAt(3), await judgedAt(2), page.time.instant], [5_700, 4_900, 5_010]);
 });
 
+test("at a step, an answer from before it is not shown, but other times show a near answer", () => {
+  const page = Object.assign(pageWith(), { hasHistory: true });
+  const shown = (instant, answerAt) => {
+    page.time.goTo(instant);
+    page.pastAnswer = { at: answerAt, summary: { at_ms: answerAt } };
+    return [page.summary?.at_ms, page.lacksVerdicts];
+  };
+  page.visit = { step: step(5_000, "Node 2 left."), knownAt: 5_000, isSearching: true };
+  assert.deepEqual(shown(5_000, 5_000), [undefined, true]);
+  assert.deepEqual(shown(6_000, 5_000), [5_000, false]);
+  Object.assign(page.visit, { knownAt: 5_400, isSearching: false });
+  assert.deepEqual(shown(5_400, 5_000), [undefined, true]);
+  assert.deepEqual(shown(5_400, 5_400), [5_400, false]);
+  assert.deepEqual(shown(5_000, 5_000), [5_000, false]);
+});
+
 test("steps with the same time have links that are a millisecond apart", () => {
   const steps = [step(5_000, "The disk may soon be full."), step(5_000, "It is running out of space.")];
   const page = pageWith();

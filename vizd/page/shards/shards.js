@@ -150,8 +150,8 @@ export class Shards {
       if (risk) addCount(idsOf("risk"), "red", `${formatCount(risk)} probably without writes`);
       if (unknown) addCount(idsOf("unknown"), "count", `${formatCount(unknown)} not known`);
     }
-    if (withNewLeader.size) addCount(withNewLeader, "count", "new leaders");
     if (this.page.lacksVerdicts) pieces.push(["count", "loading"]);
+    else if (withNewLeader.size) addCount(withNewLeader, "count", "new leaders");
     setPieces(byId("shards-note"), ...pieces);
   }
 

@@ -68,7 +68,7 @@ class OneNode {
       setText(this.heading.second, "The log has nothing about this node.");
       return;
     }
-    setText(this.heading.second, roleText(node, model));
+    setText(this.heading.second, page.lacksVerdicts ? "Loading." : roleText(node, model));
     this.#drawMeasures(node, model.at);
     const incidents = page.store.incidents.hourBefore(model.at).filter((incident) => incident.nodes.includes(id));
     setHidden(this.incidents.root, !incidents.length);

@@ -23,7 +23,7 @@ export class Replicas {
     this.part = part(parent, "Replicas");
   }
 
-  /** `shard` is undefined if the log has nothing about it. */
+  /** `shard` is undefined if the log has nothing about it, or while its verdict is loading. */
   draw(/** @type {Model} */ model, shard) {
     const { selection, time } = this.page;
     if (this.#loaded.id !== selection.shard) this.#loaded = NOTHING_LOADED;

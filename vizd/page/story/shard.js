@@ -48,10 +48,11 @@ export class ShardStory {
 
     const shard = model.shards.find((candidate) => candidate.id === id);
     setText(this.heading.title, `Shard ${id}`);
-    if (shard) setText(this.heading.second, statusText(shard, model, page.store.clusterHistory));
+    if (page.lacksVerdicts) setText(this.heading.second, "Loading.");
+    else if (shard) setText(this.heading.second, statusText(shard, model, page.store.clusterHistory));
     else setText(this.heading.second, "The log has nothing about this shard.");
     this.#drawLines(model.at, id, model.name);
-    this.replicas.draw(model, shard);
+    this.replicas.draw(model, page.lacksVerdicts ? undefined : shard);
   }
 
   #drawLines(at, id, name) {
