@@ -29,10 +29,11 @@ test("a filter has nodes by name, label or number, shards, and exclusions", () =
   assert.equal(parseTerms("nobody", NODES)[0].field, undefined);
 });
 
-test("a number after a comma, and or or continues a list of shards or nodes, with its minus", () => {
+test("a number continues a list of shards or nodes with its minus; after a comma, only a list with a plural", () => {
   const expected = {
     "shard 2 and 4": ["2,4", ""],
-    "shard 2, 4": ["2,4", ""],
+    "shards 2, 4, 6": ["2,4,6", ""],
+    "shard 2, 4": ["2", "4"],
     "s2 or 4": ["2,4", ""],
     "Shards 0, 5, and 10 on nodes 3 and 4": ["0,5,10", "3,17"],
     "-shard 2 and 4": ["not:2,not:4", ""],
@@ -49,12 +50,13 @@ test("a number after a comma, and or or continues a list of shards or nodes, wit
     assert.deepEqual([shards, nodes], lists, text);
   }
   assert.match(hintOf(parseTerms("shard 2 4", NODES)), /^“4” selects a node/);
+  assert.match(hintOf(parseTerms("shard 2, 4", NODES)), /^“4” selects a node/);
   assert.equal(hintOf(parseTerms("shard 2 and 4", NODES)), "");
-  assert.equal(queryOf(parseTerms("s2, 4", [{ id: 7, name: "s2", label: "s2" }]), true).nodes, "7,4");
+  assert.equal(queryOf(parseTerms("s2 and 4", [{ id: 7, name: "s2", label: "s2" }]), true).nodes, "7,4");
 });
 
 test("the number of a node that the page writes continues no list", () => {
-  assert.equal(withChoice("shard 2 and 4", { field: "nodes", value: 5 }, NODES), "5, shard 2, shard 4");
+  assert.equal(withChoice("shard 2 and 4", { field: "nodes", value: 5 }, NODES), "5, shard 2, shards 4");
   assert.equal(withChoice("s2 9", { field: "types", value: "Wal" }, NODES), "9, s2, Wal");
   assert.equal(textOf("nodes", [3, 5], NODES), "5, node 3");
 });
