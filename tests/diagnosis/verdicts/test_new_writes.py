@@ -51,6 +51,14 @@ class UnknownReplicaTests(SynchronousTestCase):
         cluster.shards = range(1)
         self.assertEqual(reasons_while_applying(cluster, 20, 1), {"majority-unseen"})
 
+    def test_they_also_do_if_the_shards_were_idle_at_the_death(self) -> None:
+        cluster = busy(2)
+        end(cluster, 2)
+        cluster.wait(30)
+        cluster.shards = range(1)
+        cluster.apply(13, 1)
+        self.assertEqual(cluster.reasons(), {"majority-unseen": 4})
+
     def test_clients_that_stop_much_later_cause_no_outage(self) -> None:
         cluster = busy(2)
         end(cluster, 2)
@@ -89,6 +97,16 @@ class RealLossTests(SynchronousTestCase):
             cluster.apply(backlog_s, 1)
             cluster.wait(5)
             self.assertEqual((first_page_s(cluster, closed_ms), cluster.reasons()), (2, {"no-majority": 4}))
+
+    def test_nor_if_swim_is_late_and_the_verdict_returns_after_the_backlog(self) -> None:
+        cluster = busy(3)
+        cluster.close(2, 3)
+        closed_ms = cluster.now_ms
+        cluster.apply(5, 1)
+        cluster.report("Suspect", [2, 3], [1])
+        cluster.apply(40, 1)
+        cluster.wait(5)
+        self.assertEqual((first_page_s(cluster, closed_ms), cluster.reasons()), (5, {"no-majority": 4}))
 
     def test_neither_does_the_last_report_in_a_group_of_two(self) -> None:
         cluster = busy(2)

@@ -12,9 +12,10 @@ from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
 from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
 from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
+from vizd.diagnosis.verdicts.status import ShardStatus
 from vizd.eventlog.window import Position
 
-__all__ = ["REFUTED_BY_WRITES", "NewWritesJudge"]
+__all__ = ["REFUTED_BY_WRITES", "NewWritesJudge", "may_be_refuted"]
 
 REFUTED_BY_WRITES = ("no-majority", "no-leader", "electing", "left")
 """The values of ``writes_reason`` that a new write refutes."""
@@ -22,9 +23,17 @@ _COUNTING_MS = 1_000
 """A node reports its counters at this interval, so a report can have writes that are this much older."""
 _MAX_BACKLOG_MS = 30_000
 """Writes that continue for this time after a fault are no backlog. If they end later, the clients have stopped."""
+_OTHER_SHARDS_CHECK_MS = 10_000
+"""The writes of other shards cause no new verdict about a shard, so it looks for them at this interval."""
 _SUSPECTED_MS = 10_000
 _CONFIRMED_MS = 15_000
 """Swim suspects and confirms a node within these times. After a later report, the node had only lost its stream."""
+
+
+def may_be_refuted(status: ShardStatus) -> bool:
+    """Return whether a new write of any replica can change the status of a shard."""
+    is_at_risk_without_leader = status.at_risk and status.leader is None
+    return is_at_risk_without_leader or status.writes_reason in REFUTED_BY_WRITES
 
 
 class NewWritesJudge:
@@ -44,27 +53,43 @@ class NewWritesJudge:
 
         :param was_stopped: its last verdict was that it takes no writes.
         """
-        may_be_larger = self._quorums.may_be_larger(quorum)
-        may_have_majority = may_be_larger and not quorum.is_possible
-        writers = self._writers(shard)
-        if may_have_majority:
-            # This shard may be idle, or be electing. The unknown node of another shard probably has it too.
-            writers += self._last_writer_of(frozenset(shard.group.replicas))
+        if self._show_writes(self._writers(shard), shard, quorum, was_stopped=was_stopped):
+            return True
+        if not self._may_have_majority(quorum):
+            return False
+        # This shard may be idle, or be electing. The unknown node of another shard probably has it too.
+        others = self._last_writer_of(frozenset(shard.group.replicas))
+        if self._show_writes(others, shard, quorum, was_stopped=was_stopped):
+            return True
+        shard.judge_again(self._time.now_ms + _OTHER_SHARDS_CHECK_MS)
+        return False
+
+    def _may_have_majority(self, quorum: Quorum) -> bool:
+        """Return whether a shard lacks its majority only by a count that is probably too low."""
+        return not quorum.is_possible and quorum.possible > 0 and self._quorums.may_be_larger(quorum)
+
+    def _is_loss_probable(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether a shard lacks its majority, and nothing suggests a replica that the daemon can't see."""
+        may_have_unseen = self._quorums.may_be_larger(quorum) or bool(self._members.unpublished)
+        return not quorum.is_possible and (shard.group.forgotten > 0 or not may_have_unseen)
+
+    def _show_writes(self, writers: list[ReplicaEvidence], shard: Shard, quorum: Quorum, *, was_stopped: bool) -> bool:
+        """As ``are_applied``, by the writes of some replicas."""
         if not writers:
             return False
-
-        fault_ms = self._last_fault_ms(shard, quorum)
-        delay_ms = _COUNTING_MS if may_be_larger else APPLYING_MS
+        is_loss_probable = self._is_loss_probable(shard, quorum)
+        fault_ms = self._last_fault_ms(shard, quorum, is_loss_probable=is_loss_probable)
+        delay_ms = _COUNTING_MS if self._quorums.may_be_larger(quorum) else APPLYING_MS
         pause_ms = shard.progress.steady_pause_ms
         ends_ms = 0
         for replica in writers:
             # A single report after a pause can be the backlog of a node that has hung.
             from_ms = max(fault_ms, replica.steady_since_ms) if was_stopped else fault_ms
             if replica.applied_ms > from_ms + delay_ms:
-                if replica.applied_ms >= fault_ms + _MAX_BACKLOG_MS:
+                if replica.applied_ms >= fault_ms + _MAX_BACKLOG_MS and not is_loss_probable:
                     return True
                 ends_ms = max(ends_ms, replica.applied_ms + pause_ms)
-            elif may_have_majority and not was_stopped and replica.applied_ms >= fault_ms - pause_ms:
+            elif self._may_have_majority(quorum) and not was_stopped and replica.applied_ms >= fault_ms - pause_ms:
                 # Its next report decides. By default, the finding about a lost majority waits as long.
                 ends_ms = max(ends_ms, fault_ms + 2 * _COUNTING_MS)
         if self._time.now_ms >= ends_ms:
@@ -81,7 +106,8 @@ class NewWritesJudge:
         # A follower can catch up with its leader for a long time, also without a majority.
         if leader is not None and leader in nodes and not members[leader].has_left:
             nodes = [leader]
-        return [replicas[node] for node in nodes if replicas[node].applied_ms]
+        # A lasting delay of the messages looks like a wrong clock, so the times of their events can be too late.
+        return [replicas[node] for node in nodes if replicas[node].applied_ms and members[node].lag_ms <= APPLYING_MS]
 
     def _last_writer_of(self, nodes: frozenset[int]) -> list[ReplicaEvidence]:
         """Return the last writer of the shards that have exactly these nodes; an empty list if there is none."""
@@ -93,28 +119,30 @@ class NewWritesJudge:
             self._last_writers = {frozenset(shard.group.replicas): writer for shard, writer in writers}
         return [self._last_writers[nodes]] if nodes in self._last_writers else []
 
-    def _last_fault_ms(self, shard: Shard, quorum: Quorum) -> int:
+    def _last_fault_ms(self, shard: Shard, quorum: Quorum, *, is_loss_probable: bool) -> int:
         """Return the last time at which a shard may have lost its majority or its leader."""
         members = self._members.evidence.keys()
         # Any member may have a replica that is not known.
         nodes = members if len(quorum.voters) < quorum.size else members & shard.nodes
-        faults_ms = [shard.group.forgotten_ms, shard.leadership.voted_ms, *map(self._last_change_ms, nodes)]
+        faults_ms = [shard.group.forgotten_ms, shard.leadership.voted_ms]
+        faults_ms += [self._last_change_ms(node, is_loss_probable=is_loss_probable) for node in nodes]
         election = shard.leadership.election
         if election is not None and election.is_step_down:
             faults_ms.append(election.at_ms)
         return max(faults_ms)
 
-    def _last_change_ms(self, node: int) -> int:
+    def _last_change_ms(self, node: int, *, is_loss_probable: bool) -> int:
         """Return when a member has last started, or stopped working with the others."""
         member = self._members[node]
-        if member.away_ms is None:
-            return max(member.process_ms, member.left_ms or 0)
-        # A node that leaves closes its stream much later.
+        # A node that leaves closes its stream much later, and only its own writes show for how long it has worked.
         if member.left_ms is not None:
-            return max(member.left_ms, member.written_ms)
-        reports = self._members.reports.about(node).values()
-        if not reports:
-            return member.away_ms
-        first = min(reports, key=lambda report: report.since_ms)
-        usual_ms = _CONFIRMED_MS if first.state == CONFIRMED else _SUSPECTED_MS
-        return member.away_ms if first.since_ms - member.away_ms <= usual_ms else first.since_ms
+            return max(member.process_ms, member.left_ms, member.written_ms)
+        if member.away_ms is None:
+            return member.process_ms
+        changes_ms = [member.away_ms]
+        for report in self._members.reports.about(node).values():
+            usual_ms = _CONFIRMED_MS if report.state == CONFIRMED else _SUSPECTED_MS
+            # A probable loss counts from its last report, so that no backlog delays its verdict.
+            if is_loss_probable or report.since_ms - member.away_ms > usual_ms:
+                changes_ms.append(report.since_ms)
+        return max(changes_ms)

@@ -13,7 +13,7 @@ from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.shards.leaders import Election, read_claim, read_election
-from vizd.diagnosis.verdicts.shards.new_writes import REFUTED_BY_WRITES
+from vizd.diagnosis.verdicts.shards.new_writes import may_be_refuted
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
@@ -136,7 +136,7 @@ class ShardEvents:
         replica.applied_ms = at_ms
         self._members.note_write(node, shard.leadership.current_winner(self._members), at_ms)
         status = self._statuses.shards.get(number)
-        if status is not None and (status.at_risk or status.writes_reason in REFUTED_BY_WRITES):
+        if status is not None and may_be_refuted(status):
             self._store.to_judge.add(number)
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
