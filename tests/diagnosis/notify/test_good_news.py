@@ -31,6 +31,25 @@ class WritesAreBackTests(SynchronousTestCase):
         self.assertEqual(self.reliefs(), [])
 
 
+class OtherShardTests(SynchronousTestCase):
+    def test_an_unknown_shard_that_was_never_in_the_outage_does_not_hold_back_the_news(self) -> None:
+        cluster = NotifiedCluster(5, shards=0)
+        cluster.open_shards(1, 4, 5, shards=[0])
+        cluster.open_shards(2, 3, 5, shards=[1])
+        cluster.send(cluster.election(1, 0, 1), cluster.election(2, 1, 1))
+        cluster.wait(40)
+        cluster.fall_silent(2)
+        cluster.wait(200)
+        cluster.kill(4, 5)
+        cluster.wait(5)
+        cluster.start(4)
+        cluster.open_shards(4, shards=[0])
+        cluster.report("Alive", [4], cluster.talking())
+        cluster.wait(15)
+        self.assertEqual(cluster.reasons(), {"majority": 1, "leader-unseen": 1})
+        self.assertIn("Writes are back.", cluster.received[-1][1].body)
+
+
 class SuccessTests(SynchronousTestCase):
     def test_an_end_is_no_success_while_the_next_outage_waits_for_its_finding(self) -> None:
         cluster = NotifiedCluster(shards=1)

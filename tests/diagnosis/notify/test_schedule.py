@@ -197,19 +197,19 @@ class StakeTests(ScheduleCase):
 
     def test_shards_that_are_only_unseen_are_not_back(self) -> None:
         self.tick(opened("x", stopped=12))
-        self.situation = Situation(count_unrecovered=lambda shards, nodes: len(shards))
+        self.situation = Situation(count_unrecovered=len)
         self.assertEqual(self.during(120, opened("x")), [])
 
     def test_good_news_that_has_failed_is_not_repeated_while_writes_are_not_known(self) -> None:
         self.tick(opened("x", stopped=12))
         self.assertIn("Writes are back.", self.during(12, opened("x"), is_sent=False)[0].body)
-        self.situation = Situation(count_unrecovered=lambda shards, nodes: 1)
+        self.situation = Situation(count_unrecovered=lambda shards: 1)
         self.assertEqual(self.during(60), [])
         self.situation = Situation()
         self.assertIn("Writes are back.", self.message().body)
 
     def test_shards_that_two_merged_incidents_have_counted_do_not_become_fewer(self) -> None:
-        self.situation = Situation(count_unrecovered=lambda shards, nodes: 4)
+        self.situation = Situation(count_unrecovered=len, find_troubled=lambda nodes: {0, 1, 2, 3})
         self.tick(opened("whole", stopped=4), opened("part", stopped=4))
         self.assertEqual(self.during(60, ended("part", "whole"), opened("whole", stopped=4)), [])
 

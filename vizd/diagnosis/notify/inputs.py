@@ -26,7 +26,8 @@ class Settings:
 class Situation:
     """What is true of the cluster and the daemon at one tick.
 
-    :ivar count_unrecovered: returns how many of some shards, and of the shards of some nodes, may take no writes.
+    :ivar count_unrecovered: returns how many of some shards are not known to take writes.
+    :ivar find_troubled: returns the shards of some nodes that take no writes or are at risk.
     :ivar count_threatened: returns how many shards take no writes, or may soon turn out to take none.
     :ivar failing_nodes: the nodes on which writes fail, whichever shards these are for.
     :ivar log_ms: the time of the log; 0 if it is not known.
@@ -38,7 +39,8 @@ class Situation:
         the log, and one for a log that stores nothing.
     """
 
-    count_unrecovered: Callable[[Collection[int], Collection[int]], int] = lambda shards, nodes: 0
+    count_unrecovered: Callable[[Collection[int]], int] = lambda shards: 0
+    find_troubled: Callable[[Collection[int]], set[int]] = lambda nodes: set()
     count_threatened: Callable[[], int] = lambda: 0
     failing_nodes: frozenset[int] = frozenset()
     log_ms: int = 0

@@ -72,6 +72,8 @@ class Schedule:
         self._situation = Situation()
         self._versions: dict[str, Incident] = {}
         """The newest version of each open incident that has a notice."""
+        self._troubled: dict[str, set[int]] = {}
+        """The shards of the outage of each such incident. It lists a shard at risk only when that has a finding."""
         self._outboxes = {
             receiver.key: Outbox(
                 receiver=receiver,
@@ -128,6 +130,7 @@ class Schedule:
             self._update_notice(incident)
         if not incident.open:
             self._versions.pop(incident.id, None)
+            self._troubled.pop(incident.id, None)
             self._state.ended[incident.id] = None
             self._note_change()
         self._drop_excess()
@@ -148,12 +151,14 @@ class Schedule:
         part = notices.pop(part_id, None)
         if part is None:
             return
+        part_shards = self._shards_of(part_id)
         if whole_id in notices:
             # Both may have counted a shard. Their sum would then seem to fall, although no shard has recovered.
-            counted = self._count_unrecovered(part_id) + self._count_unrecovered(whole_id)
-            notices[whole_id].include(part, shared_shards=counted - self._count_unrecovered(part_id, whole_id))
+            shared_shards = self._situation.count_unrecovered(part_shards & self._shards_of(whole_id))
+            notices[whole_id].include(part, shared_shards)
         else:
             notices[whole_id] = msgspec.structs.replace(part, id=whole_id)
+        self._troubled.setdefault(whole_id, set()).update(part_shards)
 
     def _drop_excess(self) -> None:
         """Keep within ``_MAX_INCIDENTS``. A notice about an open incident is dropped only if none has ended."""
@@ -172,6 +177,7 @@ class Schedule:
                 self.dropped[key] += 1
         del self._state.notices[notice.id]
         self._versions.pop(notice.id, None)
+        self._troubled.pop(notice.id, None)
         self._note_change()
 
     def end_lost(self, known_ids: Collection[str]) -> None:
@@ -240,14 +246,16 @@ class Schedule:
 
         The verdict of a shard changes some seconds before the incident counts it, and it may stay unknown.
         """
-        return self._count_unrecovered(notice.id) <= notice.outage.current
+        return self._situation.count_unrecovered(self._shards_of(notice.id)) <= notice.outage.current
 
-    def _count_unrecovered(self, *incident_ids: str) -> int:
-        """Return how many different shards of some open incidents are not known to take writes."""
-        incidents = [self._versions[each] for each in incident_ids if each in self._versions]
-        shards = {shard for incident in incidents for shard in incident.shards}
-        nodes = {node for incident in incidents for node in incident.nodes}
-        return self._situation.count_unrecovered(shards, nodes)
+    def _shards_of(self, incident_id: str) -> set[int]:
+        """Return the shards that an open incident lists, and those of its nodes that were found in trouble so far."""
+        incident = self._versions.get(incident_id)
+        if incident is None:
+            return set()
+        troubled = self._troubled.setdefault(incident_id, set())
+        troubled |= self._situation.find_troubled(incident.nodes)
+        return troubled.union(incident.shards)
 
     def _advance_nodes(self, notice: Notice, incident: Incident) -> None:
         before = notice.reported_nodes

@@ -60,7 +60,8 @@ class LogSource:
             caveat = f"{staleness.sentence} What follows may be out of date."
         cluster = self._folds.cluster
         return Situation(
-            count_unrecovered=cluster.shards.count_unrecovered,
+            count_unrecovered=cluster.statuses.count_unrecovered,
+            find_troubled=cluster.shards.find_troubled,
             count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
             failing_nodes=frozenset(cluster.client_writes.failing),
             log_ms=cluster.time.now_ms,

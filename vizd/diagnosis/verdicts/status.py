@@ -283,6 +283,10 @@ class Statuses:
                 return True
         return False
 
+    def count_unrecovered(self, shards: Iterable[int]) -> int:
+        """Return how many of these shards are not known to take writes."""
+        return sum(1 for shard in shards if shard in self.shards and self.shards[shard].writes != "yes")
+
     @property
     def stopped_count(self) -> int:
         """The number of shards that take no writes, except those whose nodes have all left in order."""

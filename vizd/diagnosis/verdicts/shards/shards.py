@@ -17,7 +17,7 @@ from vizd.diagnosis.verdicts.shards.shard_events import NewLeader, ShardEvents
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.shards.shard_verdict import ShardJudge
-from vizd.diagnosis.verdicts.status import FORGOTTEN, UNUSED_REASONS, ShardStatus, Statuses
+from vizd.diagnosis.verdicts.status import FORGOTTEN, ShardStatus, Statuses
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disk_pauses import PauseJudge
 from vizd.diagnosis.verdicts.storage.disks import Disks, NodeFsyncs
@@ -35,8 +35,6 @@ _NEW_GROUP_CHECK_MS = 5_000
 """A new group that may count a moved replica is examined at this interval."""
 _UNDECIDED = ("electing", "leader-unseen", "majority-unseen", "quiet")
 """The values of ``writes_reason`` that a shard has in the first seconds of an outage."""
-_NO_OUTAGE = (*UNUSED_REASONS, "unreported")
-"""The values of ``writes_reason`` other than ``majority`` that a shard can keep for ever without a problem."""
 _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
 """The values of ``writes_reason`` that a node can cause even if it is not known as a replica."""
 
@@ -139,16 +137,10 @@ class Shards:
             count += status.is_stopped or status.at_risk or is_new_doubt or awaits_verdict
         return count
 
-    def count_unrecovered(self, numbers: Collection[int], nodes: Collection[int]) -> int:
-        """Return how many shards of an incident are not known to take writes.
-
-        :param numbers: the shards that the incident lists. A shard at risk is listed only when it has a finding.
-        :param nodes: the nodes of the incident. Their shards count too, unless nothing shows that they had an outage.
-        """
+    def find_troubled(self, nodes: Collection[int]) -> set[int]:
+        """Return the shards that can depend on some nodes, and take no writes or are at risk."""
         statuses = self._statuses.shards
-        of_nodes = {number for number in self.affected_by(nodes) if statuses[number].writes_reason not in _NO_OUTAGE}
-        involved = of_nodes | (statuses.keys() & numbers)
-        return sum(statuses[number].writes != "yes" for number in involved)
+        return {number for number in self.affected_by(nodes) if statuses[number].is_stopped or statuses[number].at_risk}
 
     def led_by(self, node: int) -> list[int]:
         """Return the shards that a node leads, in order."""
