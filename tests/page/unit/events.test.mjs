@@ -50,7 +50,7 @@ test("a number continues a list of shards or nodes with its minus; after a comma
     assert.deepEqual([shards, nodes], lists, text);
   }
   assert.match(hintOf(parseTerms("shard 2 4", NODES)), /^“4” selects a node/);
-  assert.match(hintOf(parseTerms("shard 2, 4", NODES)), /^“4” selects a node/);
+  assert.match(hintOf(parseTerms("shard 2, 4", NODES)), /^“4” selects a node. For several shards/);
   assert.equal(hintOf(parseTerms("shard 2 and 4", NODES)), "");
   assert.equal(queryOf(parseTerms("s2 and 4", [{ id: 7, name: "s2", label: "s2" }]), true).nodes, "7,4");
 });

@@ -39,7 +39,9 @@ export function hintOf(terms) {
   // In `term 2`, the number looks like a value, and in `shard 2 4` like a shard.
   const isMisleading = (before) => ["types", "shards"].includes(before?.field);
   const number = terms.find((term, index) => isBareNumber(term) && isMisleading(terms[index - 1]));
-  return number ? numberText(number) : "";
+  if (!number) return "";
+  const followsShard = terms[terms.indexOf(number) - 1].field === "shards";
+  return followsShard ? `“${number.word}” selects a node. For several shards, write shards 2, 4.` : numberText(number);
 }
 
 /** The line above the oldest row that is loaded. It stays as long as its rows, or they would move. */
