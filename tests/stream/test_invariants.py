@@ -118,8 +118,8 @@ class AnyClient(RuleBasedStateMachine):
         if asked or self.gets_state:
             self.state = seq, self.limits
             self.postponed_at = None
-            if self.held_up_since_ms is None:
-                self.held_up_since_ms = self.head_ms
+            if self.held_up_from is None:
+                self.held_up_from = len(self.windows)
 
     @property
     def head_ms(self) -> int:
@@ -127,7 +127,9 @@ class AnyClient(RuleBasedStateMachine):
 
     def restart_state(self) -> None:
         """Expect the state again, under another filter. If the live stream has waited for long, it continues first."""
-        is_long = self.held_up_since_ms is not None and self.head_ms - self.held_up_since_ms > MAX_HELD_UP_MS
+        # The wait begins with the first window that is held up.
+        held_up = [] if self.held_up_from is None else self.windows[self.held_up_from :]
+        is_long = bool(held_up) and self.head_ms - held_up[0].end_ms > MAX_HELD_UP_MS
         if is_long and not self.held and self.cursor < len(self.windows):
             self.state, self.postponed_at = None, self.cursor
             self.least_lag_ms = self.lag_ms
@@ -142,7 +144,7 @@ class AnyClient(RuleBasedStateMachine):
             is_near |= behind_ms <= self.interval_ms + head_reader.NEAR_MS
         has_moved = self.postponed_at is not None and self.cursor > self.postponed_at
         if has_moved and (self.cursor == len(self.windows) or not is_near):
-            self.held_up_since_ms = None
+            self.held_up_from = None
             self.expect_state(self.cursor, asked=True)
 
     def folded(self, seq: int) -> Projection:
@@ -207,7 +209,7 @@ class AnyClient(RuleBasedStateMachine):
         self.state: tuple[int, dict[str, Any]] | None = None
         self.changed_since: int | None = None
         self.postponed_at: int | None = None
-        self.held_up_since_ms: int | None = None
+        self.held_up_from: int | None = None
         self.state_got: list[Any] = []
         self.past: ExpectedHistory | None = None
         self.replies: deque[Any] = deque()
@@ -304,7 +306,7 @@ class AnyClient(RuleBasedStateMachine):
         assert self.cursor == (max(left, self.log.oldest.seq) if catch_up else len(self.windows))
         if self.events_between(left, self.cursor):
             self.replies.append(self.gap(left, self.cursor, "paused"))
-            self.held_up_since_ms = None
+            self.held_up_from = None
             self.expect_state(self.cursor, missed_from=left)
         elif self.state and self.cursor > left:
             self.expect_state(self.cursor, asked=True)
@@ -517,7 +519,7 @@ class AnyClient(RuleBasedStateMachine):
             assert self.cursor == left
             if not self.state:
                 self.least_lag_ms = self.lag_ms
-                self.held_up_since_ms = None
+                self.held_up_from = None
         else:
             self.check_live(message, left, lag_ms)
         if not is_reply:
@@ -550,11 +552,11 @@ class AnyClient(RuleBasedStateMachine):
             case "gap" if is_slow:
                 assert (message, right) == (self.gap(left, right, "slow"), len(self.windows))
                 assert message["events"]
-                self.held_up_since_ms = None
+                self.held_up_from = None
                 self.expect_state(right, missed_from=left)
             case "gap":
                 assert (message, right) == (self.gap(left, right, "trimmed"), self.log.oldest.seq)
-                self.held_up_since_ms = None
+                self.held_up_from = None
                 self.expect_state(right, missed_from=left)
             case "position":
                 assert message["position"] == text
@@ -668,7 +670,7 @@ class AnyClient(RuleBasedStateMachine):
         if self.cursor > left:
             assert self.cursor == head
             self.replies.append(self.gap(left, head, "trimmed"))
-            self.held_up_since_ms = None
+            self.held_up_from = None
             self.expect_state(head, missed_from=left)
         else:
             assert self.past is not None
