@@ -215,13 +215,13 @@ class Vizd(MultiService):
             max_clients=config.max_clients,
             reactor_limit=lambda: left_by_nodes(context, SELECT_CLIENTS),
             is_overloaded=lambda: self._coalescer.is_overloaded,
-            is_range_open=self._is_range_open,
+            request_missing_windows=self._request_missing_windows,
             allows_compression=config.websocket_compression == "on",
         )
 
-    def _is_range_open(self, to_ms: int) -> bool:
+    def _request_missing_windows(self, to_ms: int) -> bool:
         # After the end of a recording, no window follows for which a reader could wait.
-        return not self._has_recording_ended() and self._coalescer.is_range_open(to_ms)
+        return not self._has_recording_ended() and self._coalescer.request_missing_windows(to_ms)
 
     def _show_staleness(self) -> None:
         """Tell the clients that the daemon has become stale, or that it stores again."""

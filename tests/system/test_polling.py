@@ -3,11 +3,14 @@
 import ast
 import http.client
 import io
+import random
 import re
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -17,6 +20,7 @@ from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher, environment
 from tests.support.processes.incident_files import exported
 from tests.support.processes.shared_case import SharedCase
+from tests.support.search import SEARCH
 from vizd.incident_file.reader import IncidentReader
 
 EVENTS = 20
@@ -28,6 +32,25 @@ def now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
+def leave_processor() -> None:
+    """A client whose clock is behind is answered at once, and would poll without a pause."""
+    time.sleep(0.02)
+
+
+def poll(daemon: Daemon, ahead_ms: int, before_request: Callable[[], None]) -> list[int]:
+    """Request adjacent ranges with a clock that is ``ahead_ms`` ahead, until the last event; return their numbers."""
+    received: list[int] = []
+    from_ms = 0
+    give_up_s = time.monotonic() + TIMEOUT_S
+    while EVENTS - 1 not in received and time.monotonic() < give_up_s:
+        before_request()
+        to_ms = now_ms() + ahead_ms
+        _, answer = daemon.get(f"/api/history?from={from_ms}&to={to_ms}")
+        received += [number for batch in answer["batches"] for number in numbers(batch["events"])]
+        from_ms = to_ms
+    return received
+
+
 class PollingTests(SharedCase):
     def alone(self, *options: str) -> Daemon:
         daemon = Daemon(*options, prelude=PATIENT)
@@ -35,18 +58,23 @@ class PollingTests(SharedCase):
         return daemon
 
     def check_adjacent_ranges(self, reader: Daemon, node: Publisher) -> None:
-        """Poll while the node sends, and until its last event has arrived."""
-        received: list[int] = []
-        from_ms = 0
-        give_up_s = time.monotonic() + TIMEOUT_S
-        while EVENTS - 1 not in received and time.monotonic() < give_up_s:
+        """Let clients with different clocks poll while the node sends."""
+        chance = random.Random(SEARCH)
+        leads_ms = [5, 250, -250, *(chance.randint(-250, 250) for _ in range(3))]
+
+        def send_next() -> None:
             if node.seq < EVENTS:
                 node.send(numbered(node.seq, 1))
-            to_ms = now_ms()
-            _, answer = reader.get(f"/api/history?from={from_ms}&to={to_ms}")
-            received += [number for batch in answer["batches"] for number in numbers(batch["events"])]
-            from_ms = to_ms
-        self.assertEqual(received, list(range(EVENTS)))
+
+        with ThreadPoolExecutor(len(leads_ms)) as pool:
+            polls = {ahead_ms: pool.submit(poll, reader, ahead_ms, leave_processor) for ahead_ms in leads_ms}
+            self.assertEqual(poll(reader, ahead_ms=0, before_request=send_next), list(range(EVENTS)))
+            for ahead_ms, received in polls.items():
+                self.assertEqual(received.result(), list(range(EVENTS)), f"{ahead_ms} ms ahead")
+
+    def test_adjacent_ranges_in_memory(self) -> None:
+        daemon = self.alone()
+        self.check_adjacent_ranges(daemon, self.publisher(daemon))
 
     def test_adjacent_ranges_on_disk(self) -> None:
         daemon = self.alone(f"--data-dir={Path(self.mktemp()).absolute()}")

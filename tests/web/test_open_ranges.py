@@ -4,6 +4,7 @@ import json
 import random
 from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -73,7 +74,7 @@ class Stream:
             wall_ms=self.now_ms,
             max_clients=10,
             coalesce_ms=coalesce_ms,
-            is_range_open=self.coalescer.is_range_open,
+            request_missing_windows=self.coalescer.request_missing_windows,
         )
         self._root = Root(self.around.admission)
         self._root.add_endpoint("/api/history", HistoryEndpoint(self.around))
@@ -163,8 +164,59 @@ class HttpTests(StreamCase):
 
     def test_ranges_that_are_complete_or_end_later_do_not_wait(self) -> None:
         stream = self.with_open_window()
-        for query in (f"to={START_MS + 50}", "", f"to={stream.now_ms() + 1}"):
+        for query in (f"to={START_MS + 50}", "", f"to={stream.now_ms() + 251}"):
             self.assertEqual(answered_numbers(stream.ask(query)), [0], query)
+
+    def test_a_range_that_ends_250_ms_ahead_waits_for_its_last_window(self) -> None:
+        stream = self.with_open_window()
+        browser = stream.ask(f"to={stream.now_ms() + 250}")
+        # The range ends at 320 ms, and its last window at 350 ms.
+        stream.pass_ms(249)
+        stream.publish()
+        stream.pass_ms(30)
+        self.assertFalse(is_answered(browser))
+        stream.pass_ms(2)
+        self.assertEqual(answered_numbers(browser), [0, 1, 2])
+
+    def test_a_range_that_ends_ahead_wakes_a_sleeping_coalescer_for_one_window(self) -> None:
+        stream = self.stream()
+        stream.pass_ms(5_410)
+        appended_count = stream.coalescer.appended_count
+        browser = stream.ask(f"to={stream.now_ms() + 250}")
+        stream.pass_ms(249)
+        self.assertFalse(is_answered(browser))
+        stream.pass_ms(42)
+        self.assertEqual(answered_numbers(browser), [])
+        stream.pass_ms(900)
+        self.assertEqual(stream.coalescer.appended_count, appended_count + 1)
+
+    def test_a_later_range_does_not_delay_an_earlier_one(self) -> None:
+        stream = self.stream()
+        stream.pass_ms(5_410)
+        earlier = stream.ask(f"to={stream.now_ms() + 5}")
+        later = stream.ask(f"to={stream.now_ms() + 250}")
+        stream.pass_ms(41)
+        self.assertEqual((is_answered(earlier), is_answered(later)), (True, False))
+        stream.pass_ms(250)
+        self.assertTrue(is_answered(later))
+
+    def test_the_timeout_of_a_range_that_ends_ahead_starts_at_its_end(self) -> None:
+        stream = self.with_open_window(is_on_disk=True)
+        stream.disk.delay_s = lambda: 60
+        browser = stream.ask(f"to={stream.now_ms() + 200}")
+        stream.pass_ms(200 + 50 + STORE_TIMEOUT_S * 1000 - 1)
+        self.assertFalse(is_answered(browser))
+        stream.pass_ms(2)
+        self.assertEqual(answered_numbers(browser), [0])
+
+    def test_a_step_of_the_clock_does_not_extend_the_timeout(self) -> None:
+        stream = self.with_open_window(is_on_disk=True)
+        stream.disk.delay_s = lambda: 60
+        to_ms = stream.now_ms()
+        stream.step_ms = -HOUR_MS
+        browser = stream.ask(f"to={to_ms}")
+        stream.pass_ms(250 + 50 + STORE_TIMEOUT_S * 1000 + 1)
+        self.assertEqual(answered_numbers(browser), [0])
 
     def test_a_sleeping_coalescer_causes_no_wait_and_no_window(self) -> None:
         stream = self.stream()
@@ -281,16 +333,17 @@ class WebSocketTests(StreamCase):
 
 
 class PollingTests(SynchronousTestCase):
-    """A client requests adjacent ranges that end now, while events arrive in bursts and pauses."""
+    """A client requests adjacent ranges that end now by its own clock, while events arrive in bursts and pauses."""
 
     def poll(self, stream: Stream, chance: random.Random) -> list[int]:
         """Return the numbers that a client receives, by HTTP or WebSocket."""
         client = stream.client()
         received: list[int] = []
-        from_ms = START_MS
+        ahead_ms = chance.choice([0, 5, 250, -250, chance.randint(-250, 250)])
+        from_ms = START_MS - 250
         for polls_left in reversed(range(25)):
             stream.pass_ms(chance.choice([1, 10, 100, 1_500]) * chance.random() if polls_left else 10_000)
-            to_ms = stream.now_ms()
+            to_ms = stream.now_ms() + ahead_ms
             if chance.random() < 0.5:
                 browser = stream.ask(f"from={from_ms}&to={to_ms}")
                 while not is_answered(browser):
@@ -306,9 +359,8 @@ class PollingTests(SynchronousTestCase):
             from_ms = to_ms
         return received
 
-    def check(self, seed: int) -> None:
+    def check(self, seed: int, directory: Path | None) -> None:
         chance = random.Random(seed)
-        directory = Path(self.mktemp()) if chance.random() < 0.7 else None
         with ExitStack() as stack:
             stream = Stream(chance.choice([10, 50, 250, 1_000, chance.randint(10, 1_000)]), directory)
             stack.callback(stream.close)
@@ -322,6 +374,38 @@ class PollingTests(SynchronousTestCase):
             received = self.poll(stream, chance)
             self.assertEqual(received, list(range(stream.published)), f"seed {seed}")
 
+    def test_each_event_arrives_once_from_memory(self) -> None:
+        for seed in range(round(10 * SEARCH)):
+            self.check(seed, directory=None)
+
+    def test_each_event_arrives_once_from_disk(self) -> None:
+        for seed in range(round(12 * SEARCH)):
+            self.check(seed, Path(self.mktemp()))
+
+
+class HistoryThenLiveTests(StreamCase):
+    """The recipe of ``docs/reference/websocket.md``, for clients that connect at any point of a window."""
+
     def test_each_event_arrives_once(self) -> None:
-        for seed in range(round(15 * SEARCH)):
-            self.check(seed)
+        for seed in range(round(6 * SEARCH)):
+            chance = random.Random(seed)
+            stream = self.stream(is_on_disk=seed % 2 == 1)
+            stream.disk.delay_s = partial(chance.uniform, 0, 0.08)
+            clients = []
+            for _ in range(30):
+                clients.append(self.follow_recipe(stream))
+                stream.publish()
+                stream.pass_ms(chance.choice([1, 30, 30, 400]) * chance.random())
+            stream.pass_ms(1_000)
+            for client in clients:
+                messages = client.heard()
+                live = [each for each in messages if each["type"] == "batch" and not each.get("history")]
+                live_numbers = [number for batch in live for number in numbers(batch["data"]["events"])]
+                self.assertEqual(history_numbers(messages) + live_numbers, list(range(30)), f"seed {seed}")
+
+    def follow_recipe(self, stream: Stream) -> FakeSocketClient:
+        client = FakeSocketClient(stream)
+        [connected] = client.heard()
+        if connected["newest_timestamp_ms"] is not None:
+            client.tell(type="history", from_ms=0, to_ms=connected["newest_timestamp_ms"])
+        return client

@@ -57,6 +57,7 @@ class WindowBuilder:
     A tick without messages usually makes no window. A tick whose events exceed the limits makes several.
 
     :ivar appended_count: the number of windows that it has appended.
+    :ivar quiet_until_ms: when an empty window is due, if no messages arrive; by the monotonic clock of ``tick``.
     :cvar QUIET_MS: after this time without a window there is an empty one, so that readers of the log see time pass in
         a silent cluster, too.
     :cvar MAX_WINDOW_EVENTS: the most events that a batch to a dashboard should have (``docs/reference/websocket.md``,
@@ -84,23 +85,20 @@ class WindowBuilder:
         self._clock = LogClock(start_ms, monotonic_ms + self._suspended_ms)
         self._last_tick = _Instant(start_ms, monotonic_ms)
         self._last_append = self._last_tick
-        self._requested_end_ms = 0
-
-    @property
-    def quiet_until_ms(self) -> int:
-        """When an empty window is due, if no messages arrive; by the monotonic clock of ``tick``."""
-        is_requested = self._last_append.log_ms < self._requested_end_ms
-        quiet_ms = 0 if is_requested else self.QUIET_MS
-        return self._last_append.monotonic_ms + quiet_ms
+        self.quiet_until_ms = monotonic_ms + self.QUIET_MS
 
     @property
     def complete_before_ms(self) -> int:
         """The log has stored each window with events that starts before this time."""
         return self._log.next_start_ms(self._last_tick.log_ms)
 
-    def request_window(self, end_ms: int) -> None:
-        """Let the next tick append a window even without messages, unless one has reached ``end_ms`` already."""
-        self._requested_end_ms = max(self._requested_end_ms, end_ms)
+    def request_window(self, end_ms: int, due_ms: int) -> None:
+        """Make an empty window due, unless one has reached ``end_ms`` already. The next window ends the request.
+
+        :param due_ms: when the time of the log is ``end_ms``, by the monotonic clock of ``tick``.
+        """
+        if self._last_append.log_ms < end_ms:
+            self.quiet_until_ms = min(self.quiet_until_ms, due_ms)
 
     def peek_log_ms(self, now_ms: int, monotonic_ms: int) -> int:
         """Return the time of the log. The parameters are those of ``tick``."""
@@ -170,6 +168,7 @@ class WindowBuilder:
             self._log.append(draft)
             self.appended_count += 1
         self._last_append = end
+        self.quiet_until_ms = end.monotonic_ms + self.QUIET_MS
 
 
 def _length_ms(start: _Instant, end: _Instant) -> int:

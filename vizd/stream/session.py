@@ -58,19 +58,19 @@ class Session:
         live: ICursor,
         updates: ClientUpdates | None = None,
         history_refusal: Callable[[], str | None] = lambda: None,
-        is_range_open: Callable[[int], bool] = lambda _: False,
+        request_missing_windows: Callable[[int], bool] = lambda _: False,
     ) -> None:
         """
         :param live: the cursor of the live stream.
         :param updates: ``None``: the client has requested neither findings nor incidents.
         :param history_refusal: returns why the daemon accepts no history now; ``None``: it accepts one.
-        :param is_range_open: returns whether a history that ends at this time has to wait for its newest windows.
+        :param request_missing_windows: is called with the end of a history; returns whether that has to wait for them.
         """
         self._updates = updates
         self._log = log
         self._frames = frames
         self._history_refusal = history_refusal
-        self._is_range_open = is_range_open
+        self._request_missing_windows = request_missing_windows
         self._encoder = encoder
         self._live = live
         self._history: HistoryCursor | None = None
@@ -157,7 +157,7 @@ class Session:
             speed=message.speed,
             state_request=state_request,
             wall_ms=wall_ms,
-            is_open=self._is_range_open(int(message.to_ms)),
+            is_open=self._request_missing_windows(int(message.to_ms)),
         )
 
     def cancel_history(self) -> None:

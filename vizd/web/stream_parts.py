@@ -99,7 +99,7 @@ def create_stream_parts(
     max_clients: int,
     reactor_limit: Callable[[], float] = lambda: math.inf,
     is_overloaded: Callable[[], bool] = lambda: False,
-    is_range_open: Callable[[int], bool] = lambda _: False,
+    request_missing_windows: Callable[[int], bool] = lambda _: False,
     file: FileInfo | None = None,
     allows_compression: bool = True,
 ) -> StreamParts:
@@ -107,7 +107,7 @@ def create_stream_parts(
 
     :param reactor_limit: returns how many clients the reactor can have at present.
     :param is_overloaded: returns whether nodes have to wait.
-    :param is_range_open: ``Coalescer.is_range_open``. The default is for a log that gets no further windows.
+    :param request_missing_windows: that of the ``Coalescer``. The default is for a log that no longer grows.
     """
     frames = FrameCache(log.epoch)
     clients = Clients(log, max_clients, reactor, monotonic, updates.change_count, reactor_limit=reactor_limit)
@@ -119,7 +119,7 @@ def create_stream_parts(
         log=log,
         frames=frames,
         conflated_streams=ConflatedStreams(conflation_source),
-        open_ranges=OpenRanges(log, is_range_open, reactor, coalesce_ms),
+        open_ranges=OpenRanges(log, request_missing_windows, reactor, wall_ms, coalesce_ms),
         read_slots=ReadSlots(),
         read_scheduler=read_scheduler,
         past_states=past_states,

@@ -123,7 +123,7 @@ class Dashboard:
             log=parts.log,
             frames=parts.frames,
             history_refusal=parts.read_slots.refusal,
-            is_range_open=parts.open_ranges.is_open,
+            request_missing_windows=parts.open_ranges.request_missing_windows,
             encoder=options.encoder,
             live=options.create_cursor(parts),
             updates=parts.updates.for_client(options.encoder, findings=options.findings, incidents=options.incidents),
