@@ -11,7 +11,7 @@ from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node, RawNode, ServerT
 from tests.support.log_lines import logged
 from vizd import __version__
 from vizd.eventlog.marks import PublisherId
-from vizd.events.watchers import WATCHER
+from vizd.events.watchers import STAND_IN, WATCHER
 from vizd.ingest import publish
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
@@ -85,6 +85,50 @@ class Greeting(ServerTests):
         code, details = node.ended()
         self.assertEqual(code, StatusCode.INVALID_ARGUMENT)
         self.assertIn("a second Hello", details)
+
+
+class Incarnations(ServerTests):
+    REMEDY = "Hello.incarnation has to be random at each start"
+
+    def warnings_for(self, **hello: int) -> list[str]:
+        """Return the warnings that are logged before the Welcome."""
+        with logged() as lines:
+            self.connected(**hello)
+        return [text for level, text in lines if level is LogLevel.warn]
+
+    def with_events(self, **hello: int) -> Node:
+        node = self.connected(**hello)
+        node.stored_through(node.send(3))
+        return node
+
+    def test_the_first_hello_without_an_incarnation_is_a_warning(self) -> None:
+        [warning] = self.warnings_for(incarnation=0)
+        self.assertRegex(warning, rf"^one \(node 1\) sends no incarnation\. .*: {self.REMEDY}$")
+        self.assertEqual(self.warnings_for(incarnation=0), [])
+
+    def test_a_start_with_the_incarnation_of_an_ended_process_is_one_warning(self) -> None:
+        node = self.with_events()
+        node.no_more()
+        self.assertEqual(node.ended()[0], StatusCode.OK)
+        [warning] = self.warnings_for()
+        self.assertRegex(warning, rf"^one \(node 1\) connects like a new process, .* up to seq 3 .*: {self.REMEDY}$")
+        self.assertEqual(self.warnings_for(), [])
+
+    def test_a_start_is_noticed_while_the_stream_of_a_crashed_process_is_open(self) -> None:
+        self.with_events()
+        [warning] = self.warnings_for(next_seq=0)
+        self.assertIn("connects like a new process", warning)
+
+    def test_a_reconnect_and_a_new_incarnation_are_no_warning(self) -> None:
+        self.connected()
+        self.assertEqual(self.warnings_for(), [], "it has sent no events")
+        self.with_events()
+        self.assertEqual(self.warnings_for(next_seq=3, acked_through=2), [])
+        self.assertEqual(self.warnings_for(incarnation=0xB), [])
+
+    def test_a_watcher_may_continue_an_incarnation(self) -> None:
+        self.with_events(incarnation=STAND_IN | 1)
+        self.assertEqual(self.warnings_for(incarnation=STAND_IN | 1), [])
 
 
 class Storing(ServerTests):

@@ -23,7 +23,7 @@ from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.receiver import EventReceiver
 from vizd.ingest.refused_publishers import RefusedPublishers
-from vizd.ingest.registry import IdentityTaken, Registry, Stream, WatcherHasToWait
+from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream, WatcherHasToWait
 from vizd.ingest.turns import Turns
 from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
@@ -118,6 +118,31 @@ class _OpenStreams:
             for stream, call in self._calls.items()
             if call.last_message_s is not None and now_s - call.last_message_s > SILENT_AFTER_S
         ]
+
+
+def _check_incarnation(hello: Hello, known: KnownPublisher) -> None:
+    """Warn once if a node seems to keep its incarnation after a restart, since its new events would get old seqs."""
+    # A watcher continues an incarnation on purpose, with the seq that the Welcome names.
+    if known.has_incarnation_warning or known.publisher.is_of_watcher:
+        return
+    looks_like_start = hello.next_seq <= 1 and hello.acked_through == 0
+    if looks_like_start and known.received_through > 0:
+        # A process that has lost its connection before its first ack sends the same Hello.
+        problem = (
+            f"connects like a new process, but its incarnation {hello.incarnation:#018x} has sent events before."
+            f" If it has restarted, its new events up to seq {known.received_through} count as duplicates, and are lost"
+        )
+    elif hello.incarnation == 0:
+        problem = "sends no incarnation. After a restart, its first events would count as duplicates, and be lost"
+    else:
+        return
+    known.has_incarnation_warning = True
+    _logger.warn(
+        "{name} (node {node}) {problem}: Hello.incarnation has to be random at each start",
+        name=known.publisher.name,
+        node=known.publisher.node,
+        problem=problem,
+    )
 
 
 class PublishCalls:
@@ -252,6 +277,7 @@ class PublishCalls:
         self._streams.add(stream, call)
         self._append_marks(marks)
         _logger.info("{name} (node {node}, {peer}) connected", name=publisher.name, node=publisher.node, peer=call.peer)
+        _check_incarnation(hello, stream.known)
         return stream
 
     async def _read_hello(self, call: PublishCall) -> Hello:

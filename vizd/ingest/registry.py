@@ -115,6 +115,7 @@ class KnownPublisher:
     :ivar skew_ms: its clock minus the daemon's, as last marked; ``None``: the next measurement has to be marked.
     :ivar restate: the log lacks events that were acked. Each ``Welcome`` asks the node to send its state again, until
         it has sent an ``Events`` message.
+    :ivar has_incarnation_warning: the daemon has logged that its ``Hello.incarnation`` may not be random.
     """
 
     publisher: PublisherId
@@ -125,6 +126,7 @@ class KnownPublisher:
     fenced: bool = False
     skew_ms: int | None = None
     restate: bool = False
+    has_incarnation_warning: bool = False
     received: int = 0
     duplicates: int = 0
     invalid: int = 0
