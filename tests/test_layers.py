@@ -51,7 +51,7 @@ ALLOWED_PACKAGES = {
     "web": ("access", "diagnosis.archive", "stream", "diagnosis.incidents", "diagnosis.findings", "diagnosis.verdicts",
             "state", "eventlog", "events", "incident_file.chunks", "incident_file.stored", "incident_file.writer",
             "messages", "schema", "diagnosis.availability", "diagnosis.engines", "folds", "util.debug_lines",
-            "util.time_units"),
+            "util.name_hints", "util.time_units"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "diagnosis.findings.thresholds", "util",
                "diagnosis.notify.receivers", "diagnosis.notify.receivers_file", "watch.address", "web"),
     "diagnosis/notify": ("diagnosis.incidents", "diagnosis.findings.finding", "diagnosis.verdicts.cluster",
@@ -67,7 +67,7 @@ ALLOWED_PACKAGES = {
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
             "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
-            "util.time_units"),
+            "util.name_hints", "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""

@@ -137,10 +137,6 @@ class QueryTests(SynchronousTestCase):
     def test_a_name_without_a_value_is_hidden_because_it_may_be_a_token(self) -> None:
         self.assertEqual(query("czNjcjN0=&czNjcg==&pretty=1").unknown_names, ["...", "...", "pretty"])
 
-    def test_the_nearest_name_of_an_unknown_parameter_is_found(self) -> None:
-        nearest = [query("").nearest_name(name) for name in ("type", "SHARD", "maxKbps")]
-        self.assertEqual(nearest, ["types", "shards", "max_kbps"])
-
     def test_the_last_value_is_used_and_unknown_parameters_are_ignored(self) -> None:
         self.assertEqual(read(query("from=1&from=2&position=x&max_kbps=y"), "from"), 2)
 

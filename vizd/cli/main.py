@@ -26,6 +26,7 @@ from vizd.cli.commands.top import top
 from vizd.cli.commands.watch import watch
 from vizd.cli.options import store_options, with_group_options
 from vizd.cli.running import INTERRUPTED, exit_with_error
+from vizd.util.name_hints import name_hint
 
 __all__ = ["main", "vizctl"]
 
@@ -86,12 +87,22 @@ def main() -> NoReturn:
 
 def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
     text = error.format_message()
+    if isinstance(error, click.NoSuchOption) and error.ctx:
+        # Click's own hint counts the dashes as a similarity, and so offers --json for --since.
+        hint = name_hint(error.option_name, _long_options(error.ctx))
+        text = f"no such option {error.option_name!r}: {hint}"
     if isinstance(error, click.UsageError) and error.ctx:
         text += f" (see {error.ctx.command_path} --help)"
     # A monitoring script would take click's status 2 for a critical problem of the cluster.
     if _command_name() == status.name:
         exit_with_error(text, ExitStatus.UNKNOWN.value)
     exit_with_error(text, error.exit_code)
+
+
+def _long_options(context: click.Context) -> list[str]:
+    """Return the options of a command that start with two dashes."""
+    parameters = context.command.get_params(context)
+    return [name for parameter in parameters for name in parameter.opts if name.startswith("--")]
 
 
 def _command_name() -> str | None:

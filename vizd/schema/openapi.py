@@ -112,6 +112,11 @@ class Operation:
     access: Access = Access.PROTECTED
     fails_when: str | None = None
 
+    @property
+    def query_names(self) -> list[str]:
+        """The names of the parameters that are not a part of the path."""
+        return [parameter.name for parameter in self.parameters if not _is_in_path(parameter, self)]
+
 
 def openapi_document(operations: Sequence[Operation], shared_schemas: Mapping[str, Schema]) -> dict[str, Any]:
     """Return the document as JSON values."""
@@ -174,8 +179,7 @@ def _describe_responses(operation: Operation) -> dict[str, Any]:
 
 def _error_statuses(operation: Operation) -> list[int]:
     statuses = {*operation.refusals, *_ACCESS_STATUSES[operation.access]}
-    has_query = any(not _is_in_path(parameter, operation) for parameter in operation.parameters)
-    if has_query:
+    if operation.query_names:
         statuses.add(400)
     return sorted(statuses)
 

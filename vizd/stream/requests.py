@@ -1,13 +1,14 @@
 """Parse and check the messages of clients.
 
 A message is JSON text or MessagePack binary, whatever the encoding of the client's stream. Both are checked against one
-schema. Unknown keys are ignored, so that newer clients work with older daemons.
+schema. Unknown keys are only reported, so that newer clients work with older daemons.
 """
 
 import math
 import re
+from collections.abc import Callable
 from decimal import Decimal
-from typing import Annotated, Any, Literal, get_args
+from typing import Annotated, Any, Literal, NamedTuple, get_args
 
 import msgpack
 import msgspec
@@ -24,6 +25,7 @@ __all__ = [
     "PauseMessage",
     "PingMessage",
     "ResumeMessage",
+    "UnknownKeys",
     "parse_message",
 ]
 
@@ -54,6 +56,14 @@ class InvalidMessage(ValueError):
     def __init__(self, code: _ErrorCode, text: str) -> None:
         super().__init__(text)
         self.code = code
+
+
+class UnknownKeys(NamedTuple):
+    """The keys of a message that are ignored, and those that its type has."""
+
+    message_type: str
+    keys: list[str]
+    known_keys: tuple[str, ...]
 
 
 class _Message(msgspec.Struct, tag_field="type"):
@@ -98,7 +108,8 @@ class PingMessage(_Message, tag="ping"):
 
 
 ClientMessage = FilterMessage | PauseMessage | ResumeMessage | HistoryMessage | HistoryCancelMessage | PingMessage
-_TYPES = [str(message_class.__struct_config__.tag) for message_class in get_args(ClientMessage)]
+_KEYS_BY_TYPE = {str(each.__struct_config__.tag): each.__struct_fields__ for each in get_args(ClientMessage)}
+"""The keys of each type of message, apart from ``type``."""
 _VALUE_NAMES = {
     type(None): "null",
     list: "an array",
@@ -110,9 +121,12 @@ _VALUE_NAMES = {
 """What an error calls a value of each type."""
 
 
-def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
+def parse_message(
+    payload: bytes, is_binary: bool, on_unknown_keys: Callable[[UnknownKeys], None] = lambda _: None
+) -> ClientMessage:
     """Parse a message: MessagePack if ``is_binary``, else JSON in UTF-8.
 
+    :param on_unknown_keys: is called if the message has any, even if it is invalid.
     :raises InvalidMessage: it is invalid.
     """
     fields = _decode(payload, is_binary)
@@ -121,12 +135,18 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
         raise InvalidMessage("malformed", f'a message is a map such as {{"type":"ping"}}, not {value_name}')
 
     message_type = fields.get("type")
-    if message_type not in _TYPES:
+    if not isinstance(message_type, str) or message_type not in _KEYS_BY_TYPE:
         if isinstance(message_type, str):
             problem = f"unknown type {message_type[:_MAX_QUOTED_CHARACTERS]!r}"
         else:
             problem = "type is missing or not a string"
-        raise InvalidMessage("unknown_type", f"{problem}: use one of {', '.join(_TYPES)}")
+        raise InvalidMessage("unknown_type", f"{problem}: use one of {', '.join(_KEYS_BY_TYPE)}")
+
+    known_keys = _KEYS_BY_TYPE[message_type]
+    # In MessagePack, a key can be binary.
+    unknown_keys = [str(key) for key in fields if key != "type" and key not in known_keys]
+    if unknown_keys:
+        on_unknown_keys(UnknownKeys(message_type, unknown_keys, known_keys))
 
     try:
         message = msgspec.convert(fields, ClientMessage)

@@ -36,6 +36,7 @@ from vizd.stream.requests import (
     PauseMessage,
     PingMessage,
     ResumeMessage,
+    UnknownKeys,
     parse_message,
 )
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
@@ -59,18 +60,21 @@ class Session:
         updates: ClientUpdates | None = None,
         history_refusal: Callable[[], str | None] = lambda: None,
         request_missing_windows: Callable[[int], bool] = lambda _: False,
+        on_unknown_keys: Callable[[UnknownKeys], None] = lambda _: None,
     ) -> None:
         """
         :param live: the cursor of the live stream.
         :param updates: ``None``: the client has requested neither findings nor incidents.
         :param history_refusal: returns why the daemon accepts no history now; ``None``: it accepts one.
         :param request_missing_windows: is called with the end of a history; returns whether that has to wait for them.
+        :param on_unknown_keys: is called for each message of the client that has any.
         """
         self._updates = updates
         self._log = log
         self._frames = frames
         self._history_refusal = history_refusal
         self._request_missing_windows = request_missing_windows
+        self._on_unknown_keys = on_unknown_keys
         self._encoder = encoder
         self._live = live
         self._history: HistoryCursor | None = None
@@ -107,7 +111,7 @@ class Session:
         :param wall_ms: milliseconds since the Unix epoch, for a ``pong`` or a history.
         """
         try:
-            message = parse_message(payload, is_binary)
+            message = parse_message(payload, is_binary, self._on_unknown_keys)
             self._process_message(message, wall_ms)
         except InvalidMessage as why:
             self.send_error(why.code, str(why))

@@ -15,8 +15,10 @@ from twisted.python.failure import Failure
 from twisted.web.server import Request
 
 from vizd.schema.openapi import Operation
+from vizd.util.name_hints import name_hint
 from vizd.web.admission import Refused
 from vizd.web.base_endpoint import Endpoint
+from vizd.web.log_text import logged_names
 from vizd.web.query import Query
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
@@ -25,10 +27,6 @@ __all__ = ["BUSY_RETRY_S", "ApiEndpoint", "PacedEndpoint"]
 
 BUSY_RETRY_S = 1
 """The ``Retry-After`` of a request that is refused because too many of its kind are in progress."""
-_MAX_LOGGED_NAMES = 3
-"""The unknown parameters of one request that are logged. Finding the nearest name takes about 0.1 ms for each."""
-_MAX_LOGGED_NAME_CHARS = 20
-"""Longer than any known name."""
 
 _logger = Logger("vizd.site")
 
@@ -59,16 +57,14 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
 
     def before_get(self, request: Request) -> None:
         """Log unknown parameters, because the answer does not show that they are ignored."""
-        query = self.query(request)
-        for unknown_name in query.unknown_names[:_MAX_LOGGED_NAMES]:
-            name = unknown_name[:_MAX_LOGGED_NAME_CHARS]
-            nearest = query.nearest_name(name)
+        for name in logged_names(self.query(request).unknown_names):
+            known_names = self.operation.query_names
             _logger.warn(
                 "{path} ignores the parameter {name!r} of {client}: {hint}",
                 path=self.operation.path,
                 name=name,
                 client=self.client_of(request).address,
-                hint=f"the nearest known one is {nearest}" if nearest else "it has no parameters",
+                hint=name_hint(name, known_names) if known_names else "it has no parameters",
             )
 
 

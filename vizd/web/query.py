@@ -8,7 +8,6 @@ Unknown parameters are ignored, like unknown keys of messages, so that a newer c
 import re
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
-from difflib import get_close_matches
 from typing import Any, TypeVar
 
 from vizd.events.selection import TYPES_ITEMS, parse_id
@@ -185,11 +184,6 @@ class Query:
                 # A name without a value may be a token. One in Base64 can end with "==".
                 has_value = any(value.strip(b"=") for value in values)
                 self.unknown_names.append(name if has_value else "...")
-
-    def nearest_name(self, unknown_name: str) -> str | None:
-        """Return the name of the most similar declared parameter; ``None`` if there is none at all."""
-        matches = get_close_matches(unknown_name.lower(), self._values, n=1, cutoff=0)
-        return matches[0] if matches else None
 
     @property
     def key(self) -> tuple[tuple[bytes, ...], ...]:

@@ -2,16 +2,20 @@
 
 from typing import Any
 
+import msgpack
 from twisted.internet.defer import Deferred
+from twisted.logger import LogLevel
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.slow_logs import SlowLog
 from tests.support.events.decoded import draft, memory_log, window_event
+from tests.support.log_lines import logged
 from tests.support.web.fake_sockets import WALL_MS, FakeSocketClient, FakeSocketServer
 from tests.support.web.memory_http import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import PageLimits, Position
+from vizd.schema.examples import CLIENT_EXAMPLES
 from vizd.stream import groups, head_reader, page_reader
 from vizd.stream.budget import catch_up
 from vizd.stream.encoding import MESSAGEPACK
@@ -740,3 +744,43 @@ class MixedTests(SynchronousTestCase):
         two.dashboard.on_disconnected(1006, "")
         self.assertEqual(server.clients.total_traffic(), before)
         self.assertEqual(server.clients.closes, {1000: 1, 1006: 1})
+
+
+class UnknownKeyTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.client = FakeSocketClient(FakeSocketServer(), by=Filter.of(["swim"]))
+        self.client.heard()
+
+    def warnings_for(self, message: dict[Any, Any]) -> list[str]:
+        with logged() as lines:
+            self.client.dashboard.on_message(msgpack.packb(message), is_binary=True)
+        return [text for level, text in lines if level is LogLevel.warn]
+
+    def test_a_filter_with_a_wrong_key_applies_without_it_and_is_logged(self) -> None:
+        self.assertEqual(
+            self.warnings_for({"type": "filter", "node": [1]}),
+            ["the message filter ignores the key 'node' of test: the nearest known one is nodes"],
+        )
+        self.assertEqual((self.client.heard(), self.client.dashboard.stats_fields()["filter"]), ([], {}))
+
+    def test_each_type_of_message_gets_a_hint(self) -> None:
+        for message, hint in (
+            ({"type": "filter", "level": 1}, "the known ones are nodes, types, shards, state"),
+            ({"type": "resume", "catchUp": True}, "the nearest known one is catch_up"),
+            ({"type": "history", "from_ms": 0, "to_ms": 1, "until": 2}, "the nearest known one is to_ms"),
+            ({"type": "history", "from": 0, "to_ms": 1}, "the nearest known one is from_ms"),
+            ({"type": "history_cancel", "id": 1}, "it has no key but type"),
+            ({"type": "pause", "for_ms": 1}, "it has no key but type"),
+            ({"type": "ping", b"id": 1}, "it has no key but type"),
+        ):
+            [warning] = self.warnings_for(message)
+            self.assertEqual(warning.partition(": ")[2], hint)
+
+    def test_known_keys_cause_no_warning(self) -> None:
+        for message_type, fields in CLIENT_EXAMPLES.items():
+            self.assertEqual(self.warnings_for({"type": message_type, **fields}), [])
+
+    def test_only_the_starts_of_a_few_keys_are_logged_and_no_value(self) -> None:
+        warnings = self.warnings_for({"type": "ping"} | {letter * 1_000: "secret" for letter in "abcdef"})
+        self.assertEqual([text.split("'")[1] for text in warnings], ["a" * 20, "b" * 20, "c" * 20])
+        self.assertNotIn("secret", "".join(warnings))

@@ -25,11 +25,12 @@ from vizd.messages.websocket import Connected
 from vizd.stream.frames import Frame
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION
 from vizd.stream.position import is_after_head
-from vizd.stream.requests import InvalidMessage
+from vizd.stream.requests import InvalidMessage, UnknownKeys
 from vizd.stream.session import Session
 from vizd.stream.traffic import Traffic
 from vizd.util.debug_lines import DEBUG_FILTER
-from vizd.web.log_text import without_quoted
+from vizd.util.name_hints import name_hint
+from vizd.web.log_text import logged_names, without_quoted
 from vizd.web.scheduling import Urgency
 from vizd.web.stream_parts import StreamParts
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
@@ -124,6 +125,7 @@ class Dashboard:
             frames=parts.frames,
             history_refusal=parts.read_slots.refusal,
             request_missing_windows=parts.open_ranges.request_missing_windows,
+            on_unknown_keys=self._log_unknown_keys,
             encoder=options.encoder,
             live=options.create_cursor(parts),
             updates=parts.updates.for_client(options.encoder, findings=options.findings, incidents=options.incidents),
@@ -253,6 +255,18 @@ class Dashboard:
             else:
                 _logger.debug("{peer} sent {request}: accepted", peer=self._peer, request=outcome)
             self._send_frames()
+
+    def _log_unknown_keys(self, unknown: UnknownKeys) -> None:
+        """Log them, because nothing that the client receives shows that they are ignored."""
+        for key in logged_names(unknown.keys):
+            _logger.warn(
+                "the message {about} ignores the key {key!r} of {peer}: {hint}",
+                # The log limits its lines for each ``about``, so frequent pings can't hide a wrong filter.
+                about=unknown.message_type,
+                key=key,
+                peer=self._peer,
+                hint=name_hint(key, unknown.known_keys) if unknown.known_keys else "it has no key but type",
+            )
 
     def record_activity(self) -> None:
         """Record that the client is alive."""
