@@ -293,6 +293,18 @@ class CollectorTests(SynchronousTestCase):
         self.assertGreater(slowest_s, 0.3)
         self.assertEqual(lag, {"0.5": 0, "0.9": 0, "0.99": slowest_s, "1": slowest_s})
 
+    def test_a_paused_client_has_no_lag_until_it_resumes(self) -> None:
+        clients = [FakeSocketClient(self.server, max_kbps=budget) for budget in (None, 150)]
+        for client in clients:
+            client.tell(type="pause")
+        for _ in range(10):
+            self.server.append(1)
+        self.assertEqual(self.scrape().by("client_lag_seconds", "rank"), {"0.5": 0, "0.9": 0, "0.99": 0, "1": 0})
+        self.assertEqual([client.dashboard.stats_fields()["lag_ms"] for client in clients], [450, 500])
+        clients[0].stall()
+        clients[0].tell(type="resume", catch_up=True)
+        self.assertEqual(self.scrape().value("client_lag_seconds", rank="1"), 0.45)
+
     def test_unusual_close_codes_are_one_series(self) -> None:
         self.server.clients.closes.update({1001: 2, 3000: 1, 4999: 3})
         codes = self.scrape().by("client_closes_total", "code")

@@ -96,7 +96,7 @@ CLIENTS_LIMIT = _gauge("clients_limit", "Maximum number of clients (--max-client
 CLIENT_LAG = _gauge(
     "client_lag_seconds",
     "Lag of clients: the time that the next window of a client has been in the log. `rank` 0.5 is the median of all"
-    " clients, and 1 the slowest client.",
+    " clients, and 1 the slowest client. A paused client has no lag.",
     labels=("rank",),
 )
 GAPS = _counter("gaps", "Gaps reported to clients.", labels=("reason",))

@@ -319,7 +319,12 @@ class Session:
         }
 
     def lag_ms(self) -> int:
-        """Return how far the live stream is behind the head, by the times of the windows; 0 at the head."""
+        """Return how far the live stream is behind the head, by the times of the windows; 0 at the head.
+
+        A client that has paused is not slow, so its lag is 0 here. ``stats_fields`` says how far it is behind.
+        """
+        if self._live.is_paused:
+            return 0
         self._update_from_group()
         return self._live.lag_ms()
 

@@ -307,7 +307,9 @@ class BudgetCursor:
     def lag_ms(self) -> int:
         if self._has_read_all():
             return 0
-        lag_ms = (self._log.head.end_ms or 0) - (self.position.end_ms or 0)
+        # The position before the first window has no time.
+        waiting_since_ms = self.position.end_ms or self._log.oldest_start_ms or 0
+        lag_ms = (self._log.head.end_ms or 0) - waiting_since_ms
         return max(0, lag_ms)
 
     def _has_read_all(self) -> bool:

@@ -21,7 +21,7 @@ class ConnectedClient(Protocol):
         """The name of its encoding."""
 
     def lag_ms(self) -> int:
-        """Return how long the next window for this client has been in the log; 0 at the head."""
+        """Return how long the next window for this client has been in the log; 0 at the head, and during a pause."""
 
     def add_traffic_to(self, traffic: Traffic) -> None:
         """Add the traffic of this client to ``traffic``."""
