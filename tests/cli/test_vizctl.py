@@ -6,6 +6,7 @@ import json
 import os
 import pty
 import re
+import shutil
 import signal
 import subprocess
 from contextlib import redirect_stderr, redirect_stdout
@@ -18,8 +19,9 @@ from tests.support.events.decoded import event_json
 from tests.support.file_content import read_content
 from tests.support.incident_maps import incident as incident_map
 from tests.support.processes import preloaded
+from tests.support.processes.bad_network import numbered, numbers
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
-from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
+from tests.support.processes.vizctl import VIZCTL, RunningCommand, VizctlCase, environment
 from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
@@ -39,6 +41,8 @@ from vizd.wire.vizd_pb2 import (
     VizEvent,
     WalEvt,
 )
+
+RESTART_LINE = "-- missing: unknown number of events (restart)"
 
 
 class OutputTests(VizctlCase):
@@ -179,7 +183,7 @@ class OutputTests(VizctlCase):
         self.daemon.kill()
         self.daemon = Daemon("--port", str(port))
         self.addCleanup(self.daemon.kill)
-        self.assertEqual(self.line(process), "-- missing: unknown number of events (restart)\n")
+        self.assertEqual(self.line(process), f"{RESTART_LINE}; vizctl history may have these events\n")
         status, said = self.end(process)
         self.assertEqual(status, 0)
         self.assertRegex(said, r"reconnecting in \d")
@@ -192,6 +196,18 @@ class OutputTests(VizctlCase):
         status, said = self.end(process)
         self.assertEqual(status, 0)
         self.assertRegex(said, r"\Avizctl: warning: the daemon's log begins at \S+: it knows nothing before that\n\Z")
+
+    def test_history_with_follow_warns_about_a_start_in_the_future(self) -> None:
+        publisher = self.publish()
+        command = ("history", "--from", "2200-01-01")
+        processes = [self.start(*command, "--follow"), self.start(*command, "--follow", "--last", "2")]
+        self.daemon.wait_for_stats(lambda stats: stats["connected_clients"] == 2)
+        publisher.send([VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))])
+        warning = "vizctl: warning: the time from 2200-01-01T00:00:00.000Z is outside the daemon's history, which is"
+        self.assertIn(warning, self.vizctl("--url", self.url, *command).stderr)
+        for process in processes:
+            self.assertIn("alive", self.line(process))
+            self.assertIn(warning, self.end(process)[1])
 
     def test_history_with_follow_prints_each_event_once(self) -> None:
         publisher = self.publish()
@@ -211,6 +227,60 @@ class OutputTests(VizctlCase):
         for process in processes:
             self.assertEqual(json.loads(self.line(process))["ts"] % 10, 4)
             self.assertEqual(self.end(process), (0, ""))
+
+
+class FollowedRestartTests(VizctlCase):
+    """``history --follow`` connects to a restarted daemon only after the nodes have sent it their buffered events."""
+
+    def store(self, *event_numbers: int) -> None:
+        """Store each event in a window of its own. Each call is another node, so that its seqs can start at 1."""
+        publisher = self.daemon.publisher(event_numbers[0], f"db-{event_numbers[0]}")
+        self.addCleanup(publisher.close)
+        for number in event_numbers:
+            publisher.send(numbered(number, 1))
+            publisher.wait_stored()
+
+    def restart(self, *options: str) -> None:
+        self.daemon.end()
+        self.daemon = Daemon("--port", str(self.daemon.http_port), *options)
+        self.addCleanup(self.daemon.kill)
+
+    def restart_unnoticed(self, command: RunningCommand, *options: str, stored: tuple[int, ...]) -> None:
+        command.send_signal(signal.SIGSTOP)
+        self.restart(*options)
+        self.store(*stored)
+        command.send_signal(signal.SIGCONT)
+
+    def printed(self, command: RunningCommand, count: int) -> list[int | str]:
+        """Return the number of each event, and the reason of each gap."""
+        items = [json.loads(self.line(command)) for _ in range(count)]
+        return [item["gap"]["reason"] if "gap" in item else numbers([item])[0] for item in items]
+
+    def test_it_prints_what_the_new_log_has_after_each_restart(self) -> None:
+        self.store(1)
+        command = self.start("history", "--follow", "--json")
+        self.assertEqual(self.printed(command, 1), [1])
+        self.restart_unnoticed(command, stored=(2, 3))
+        self.store(4)
+        self.assertEqual(self.printed(command, 4), ["restart", 2, 3, 4])
+        self.restart_unnoticed(command, stored=(5,))
+        self.assertEqual(self.printed(command, 2), ["restart", 5])
+        self.assertEqual(self.end(command)[0], 0)
+
+    def test_it_repeats_nothing_of_a_log_that_was_restored_from_a_backup(self) -> None:
+        directory = Path(self.mktemp()).absolute()
+        backup = Path(self.mktemp()).absolute()
+        self.restart(f"--data-dir={directory}")
+        self.store(1)
+        self.restart()
+        shutil.copytree(directory, backup)
+        self.restart(f"--data-dir={directory}")
+        command = self.start("history", "--follow", "--json", "--last", "5")
+        self.assertEqual(self.printed(command, 1), [1])
+        self.store(2)
+        self.assertEqual(self.printed(command, 1), [2])
+        self.restart_unnoticed(command, f"--data-dir={backup}", stored=(3,))
+        self.assertEqual(self.printed(command, 2), ["restart", 3])
 
 
 class EndedIncidentTests(VizctlCase):
@@ -298,6 +368,28 @@ class RareAnswerTests(VizctlCase):
         daemon = ScriptedDaemon(self, [BATCH, ERROR], stats=stats, state=[410, STATE])
         self.assertEqual(self.run_with(daemon, "history", "--follow", status=1)[0], [EVENT_LINE])
         self.assertRegex(" ".join(daemon.targets), "at=500.*at=600.*/ws/events.*=here")
+
+    def test_history_with_follow_prints_the_first_events_that_arrive_during_its_start(self) -> None:
+        stats = [{"oldest_event_ms": ms} for ms in (None, 500)]
+        daemon = ScriptedDaemon(self, [BATCH, ERROR], stats=stats, state=[STATE | {"position": "late"}, STATE])
+        self.assertEqual(self.run_with(daemon, "history", "--follow", status=1)[0], [EVENT_LINE])
+        self.assertRegex(" ".join(daemon.targets), "at=500.*/ws/events.*=here")
+
+    def test_history_with_follow_waits_for_a_daemon_that_fails_again_after_a_restart(self) -> None:
+        restart = {"type": "gap", "from_ms": None, "to_ms": 2_000, "windows": None, "events": None, "reason": "restart"}
+        stats: list[Any] = [{"oldest_event_ms": 500}, 502, {"oldest_event_ms": 500}]
+        states = [STATE, STATE | {"position": "new"}]
+        daemon = ScriptedDaemon(self, [BATCH, restart], [BATCH, ERROR], stats=stats, state=states)
+        lines, messages = self.run_with(daemon, "history", "--follow", status=1)
+        self.assertEqual(lines, [EVENT_LINE, RESTART_LINE, EVENT_LINE])
+        self.assertRegex(messages[0], "status 502.*reconnecting")
+        self.assertRegex(" ".join(daemon.targets), "=here.*at=1050.*/ws/events.*=new")
+
+    def test_tail_refers_to_history_only_for_events_that_the_log_may_have(self) -> None:
+        gaps = [GAP | {"type": "gap", "reason": reason} for reason in ("slow", "trimmed")]
+        lines, _ = self.run_with(ScriptedDaemon(self, [*gaps, ERROR]), "tail", status=1)
+        ends = [line.partition(" windows ")[2] for line in lines]
+        self.assertEqual(ends, ["(slow); vizctl history may have these events", "(trimmed)"])
 
     def test_tail_with_last_prints_the_events_that_arrive_during_its_start_once(self) -> None:
         def window(start_ms: int, *times: int) -> dict[str, Any]:
@@ -415,6 +507,15 @@ class ErrorTests(VizctlCase):
             (("stats", "--colour"), "--colour"),
         ):
             self.assertIn(said, self.trouble(*arguments, status=2))
+
+    def test_an_unknown_option_gets_the_nearest_name_or_all_names(self) -> None:
+        for arguments, hint in (
+            (("history", "--since", "-5m"), "the nearest known one is --from (see vizctl history --help)"),
+            (("export", "x", "--until=now"), "the nearest known one is --to ("),
+            (("tail", "--node", "1"), "the nearest known one is --nodes ("),
+            (("tail", "--since", "-5m"), "no such option '--since': the known ones are --last, --"),
+        ):
+            self.assertIn(hint, self.trouble(*arguments, status=2))
 
     def test_a_closed_pipe_ends_a_command_without_an_error_message(self) -> None:
         publisher = self.publish()

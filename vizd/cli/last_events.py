@@ -71,7 +71,7 @@ class LastEvents:
                 for event in item["events"]:
                     output.print_event(event)
             elif item["total_events"] < count:
-                output.warn_if_before_log(item, from_ms)
+                output.warn_if_start_is_missing(item, from_ms)
 
     async def new_events_of(self, batch: Batch) -> Sequence[Event]:
         """Return the events of a live batch that are after the history."""

@@ -60,12 +60,13 @@ class CommonOptions:
 
         return Api(self.url, token=self.token(), ca=self.ca, on_wait=report_once if reports_waiting else None)
 
-    def subscriber(self, subscription: Subscription) -> Subscriber:
+    def subscriber(self, subscription: Subscription, *, wait: bool = False) -> Subscriber:
         """Return a client for the live stream.
 
+        :param wait: retry if the first connection fails, as after a lost one.
         :raises ValueError: an option is invalid.
         """
-        return Subscriber(self.url, subscription, token=self.token(), ca=self.ca)
+        return Subscriber(self.url, subscription, token=self.token(), ca=self.ca, wait=wait)
 
     def token(self) -> Token | None:
         """Return a function that reads the token from its file each time it is needed; ``None`` without such a file."""

@@ -111,15 +111,15 @@ class Output:
         type_label = TYPE_LABELS.get(type_name) or escape_unprintable(type_name)
         return f"{time}  {type_label:<5} {subject:<12} {text}"
 
-    def print_gap(self, gap: Mapping[str, Any]) -> None:
-        """Print that events are missing."""
+    def print_gap(self, gap: Mapping[str, Any], remark: str = "") -> None:
+        """Print that events are missing. A line of text ends with ``remark``."""
         if self.is_json:
             self.print_json({"gap": gap})
         elif self.csv_columns:
             self.print_csv_row(gap_row(gap, _gap_text(gap)))
         else:
             reason = escape_unprintable(gap["reason"])
-            click.echo(_coloured(f"-- {_gap_text(gap)} ({reason})", "red"))
+            click.echo(_coloured(f"-- {_gap_text(gap)} ({reason}){remark}", "red"))
 
     def print_finding(self, text: str, severity: str, is_open: bool) -> None:
         """Print the line of a finding, or the title of an incident, in the colour of its severity while it is open.
@@ -201,11 +201,13 @@ class Output:
             warning = f"{requested} is outside the daemon's history, which is"
             self.print_warning(with_span(warning, outside["stored_from_ms"], outside["stored_to_ms"]))
 
-    def warn_if_before_log(self, totals: Mapping[str, Any], from_ms: int | None) -> None:
-        """Warn if a range begins before the daemon's log. A ``from_ms`` of 0 asks for whatever the log has."""
+    def warn_if_start_is_missing(self, totals: Mapping[str, Any], from_ms: int | None) -> None:
+        """Warn if a range is outside the daemon's log, or begins before it. A ``from_ms`` of 0 asks for all of it."""
         # An older daemon does not say where its log begins.
         log_from_ms = totals.get("log_from_ms", 0)
-        if from_ms and from_ms < log_from_ms:
+        if "outside" in totals:
+            self.warn_if_outside_history(totals)
+        elif from_ms and from_ms < log_from_ms:
             self.print_warning(f"the daemon's log begins at {time_text(log_from_ms)}: it knows nothing before that")
 
     def print_disconnected(self, message: Disconnected) -> None:

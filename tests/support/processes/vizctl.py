@@ -52,6 +52,9 @@ class RunningCommand:
         )  # fmt: skip
         os.close(writing)
 
+    def send_signal(self, number: int) -> None:
+        self._process.send_signal(number)
+
     def end(self, number: int) -> tuple[int, str]:
         """Send a signal. Return the exit status and the messages."""
         self._process.send_signal(number)

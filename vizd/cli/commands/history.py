@@ -1,6 +1,7 @@
 """The command ``history``, which prints past events from ``/api/history``, one per line.
 
-With ``--follow``, the command reads the live stream as ``tail`` does, but starts it at a position in the past.
+With ``--follow``, the command reads the live stream as ``tail`` does, but starts it at a position in the past. It
+does so again after a restart of the daemon.
 """
 
 import os
@@ -33,7 +34,7 @@ __all__ = ["history"]
 @click.option(
     "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
 )
-@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [now]")
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [newest stored]")
 @click.option(
     "--limit", type=click.IntRange(1), metavar="N", help="at most N events, in whole windows; at least one window"
 )
@@ -63,7 +64,8 @@ def history(
         if start is None and last is None:
             # The earliest possible time makes the stream start at the oldest window.
             start = Time("fixed", 0)
-        run_to_end(print_stream(options, Subscription(state="none"), filter_options, start, last), is_endless=True)
+        printing = print_stream(options, Subscription(state="none"), filter_options, start, last, fills_restarts=True)
+        run_to_end(printing, is_endless=True)
     else:
         columns = EVENT_COLUMNS if is_csv else ()
         output = Output(options.is_json, columns)
@@ -99,11 +101,9 @@ async def _print_past(
         async with aclosing(items):
             totals = await _print_items(output, api, items, from_ms, to_ms)
     _print_totals(output, totals, from_ms, to_ms)
-    if "outside" in totals:
-        output.warn_if_outside_history(totals)
-    elif totals["total_events"] != last:
-        # If --last has found all its events, the start of the range does not matter.
-        output.warn_if_before_log(totals, from_ms)
+    # If --last has found all its events, the start of the range does not matter.
+    if totals["total_events"] != last:
+        output.warn_if_start_is_missing(totals, from_ms)
 
 
 async def _print_items(

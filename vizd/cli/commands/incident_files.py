@@ -29,7 +29,7 @@ _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
 @click.option(
     "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
 )
-@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [now]")
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [newest stored]")
 @click.option("--incident", "incident_id", metavar="ID", help="the time span of this incident; see vizctl incidents")
 @click.option("--force", is_flag=True, help="replace an existing file")
 @with_common_options

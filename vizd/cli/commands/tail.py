@@ -3,6 +3,7 @@
 ``history --follow`` uses the same ``print_stream``, and gives it a start in the past.
 """
 
+import asyncio
 import math
 import sys
 import time
@@ -23,16 +24,21 @@ from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Batch, Disconnected, Error, Event, Gap
+from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
 
 __all__ = ["print_stream", "tail"]
 
 MAX_POSITION_ATTEMPTS = 3
 """The most requests for a position. A request fails if the log has just deleted the window that it asks for."""
+RESTART_DELAY_S = 0.5
+"""The wait before each request for a position after a restart, so that errors or further gaps cause no busy loop."""
 NAMES_INTERVAL_S = 5.0
 """The minimum time between two requests for node names. Until then, a new node is shown by its number."""
 _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
 """The fields of a gap in ``/api/history``. A gap of the live stream is printed with the same fields."""
+_SKIPPING_REASONS = ("restart", "slow")
+"""After a gap with one of these reasons, the stream skips windows that the log may have."""
 
 
 @click.command()
@@ -50,16 +56,19 @@ async def print_stream(
     filter_options: FilterOptions,
     start: Time | None = None,
     last: int | None = None,
+    *,
+    fills_restarts: bool = False,
 ) -> None:
     """Print the events of the live stream until the task is cancelled.
 
     :param start: the time of the first events to print.
     :param last: print only this many past events, the newest ones. Without it and ``start``, none is printed.
+    :param fills_restarts: after a ``restart`` gap, continue after the last printed window, and not with new events.
     :raises DaemonError: the daemon can't be reached at first, refuses the stream, or sends an error.
     """
     output = Output(options.is_json)
     async with options.api() as api:
-        printer = _BatchPrinter(output, api)
+        printer = _StreamPrinter(output, api, fills_restarts=fills_restarts)
         await printer.load_names()
         if start is None and not output.node_names:
             output.print_next_steps(api.address.url)
@@ -71,34 +80,36 @@ async def print_stream(
             # The position comes first, so that no event is lost between the history and the stream.
             state = await read_state_without_events(api)
             position = state["position"]
+            printer.reached_ms = state["at"]
             await last_events.print_newest(output, last, from_ms)
             sys.stdout.flush()
         elif from_ms is not None:
-            await _warn_if_before_log(output, api, from_ms)
+            await _warn_if_start_is_missing(output, api, from_ms)
             position = await _position_at(api, from_ms)
+            printer.reached_ms = from_ms
         subscription = replace(subscription, **filter_lists)
         if position is not None:
             # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
             subscription = replace(subscription, position=position, max_lag_ms=0)
-        async with options.subscriber(subscription) as stream:
-            async for message in stream:
-                match message:
-                    case Batch():
-                        await printer.print_batch(message, last_events)
-                    case Gap():
-                        output.print_gap({name: getattr(message, name) for name in _GAP_FIELDS})
-                    case Disconnected():
-                        output.print_disconnected(message)
-                    case Error():
-                        raise DaemonError(f"{options.url}: {message.message}")
+        await printer.print_messages(options.subscriber(subscription), last_events)
+        # Only ``fills_restarts`` gets here. The stream itself would skip what the daemon has stored since its start.
+        while True:
+            position = await _position_after_restart(output, api, printer.reached_ms)
+            subscriber = options.subscriber(replace(subscription, position=position), wait=True)
+            await printer.print_messages(subscriber, last_events)
 
 
-class _BatchPrinter:
-    """Prints the batches of the live stream, and looks up the names of the nodes that appear in them."""
+class _StreamPrinter:
+    """Prints the messages of the live stream, and looks up the names of the nodes that appear in them.
 
-    def __init__(self, output: Output, api: Api) -> None:
+    :ivar reached_ms: the end of the last printed window; before the first, the time at which the stream starts.
+    """
+
+    def __init__(self, output: Output, api: Api, *, fills_restarts: bool) -> None:
+        self.reached_ms = 0
         self._output = output
         self._api = api
+        self._fills_restarts = fills_restarts
         self._names_loaded_at_s = -math.inf
         """When the names were last requested, by ``time.monotonic``."""
         self._is_stalled = False
@@ -110,7 +121,28 @@ class _BatchPrinter:
             self._names_loaded_at_s = time.monotonic()
             await load_node_names(self._output, self._api)
 
-    async def print_batch(self, batch: Batch, last_events: LastEvents) -> None:
+    async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
+        """Connect, and print the stream. Return only with ``fills_restarts``, after a ``restart`` gap."""
+        async with subscriber as stream:
+            async for message in stream:
+                match message:
+                    case Batch():
+                        await self._print_batch(message, last_events)
+                    case Gap():
+                        self._print_gap(message)
+                        if message.reason == "restart" and self._fills_restarts:
+                            return
+                    case Disconnected():
+                        self._output.print_disconnected(message)
+                    case Error():
+                        raise DaemonError(f"{self._api.address.url}: {message.message}")
+
+    def _print_gap(self, gap: Gap) -> None:
+        skips_stored_events = gap.reason in _SKIPPING_REASONS and not self._fills_restarts
+        remark = "; vizctl history may have these events" if skips_stored_events else ""
+        self._output.print_gap({name: getattr(gap, name) for name in _GAP_FIELDS}, remark)
+
+    async def _print_batch(self, batch: Batch, last_events: LastEvents) -> None:
         """Print the events of a batch. A provisional batch is skipped, because the daemon sends its events again."""
         if batch.provisional and not self._is_stalled:
             self._output.print_message("the daemon cannot store events now; new events are shown when they are stored")
@@ -125,6 +157,7 @@ class _BatchPrinter:
         for event in events:
             self._output.print_event(event)
         sys.stdout.flush()
+        self.reached_ms = batch.data.window_end
 
     def _needs_names(self, events: Sequence[Event]) -> bool:
         has_new_node = any(event["node"] not in self._output.node_names for event in events)
@@ -132,11 +165,23 @@ class _BatchPrinter:
         return has_new_node and may_request
 
 
-async def _warn_if_before_log(output: Output, api: Api, from_ms: int) -> None:
+async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> None:
     if from_ms:
-        # An empty range has only the totals.
-        async for totals in api.history(from_ms=0, to_ms=0):
-            output.warn_if_before_log(totals, from_ms)
+        # Only the totals at the end are needed.
+        items = [item async for item in api.history(from_ms=from_ms, limit=1)]
+        output.warn_if_start_is_missing(items[-1], from_ms)
+
+
+async def _position_after_restart(output: Output, api: Api, from_ms: int) -> str:
+    """Return ``_position_at``. Like the stream, wait for as long as the daemon is not available."""
+    while True:
+        await asyncio.sleep(RESTART_DELAY_S)
+        try:
+            return await _position_at(api, from_ms)
+        except DaemonError as error:
+            if not error.retryable and error.status != HTTPStatus.GONE:
+                raise
+            output.print_disconnected(Disconnected(reason=str(error), retry_s=RESTART_DELAY_S))
 
 
 async def _position_at(api: Api, from_ms: int) -> str:
@@ -153,8 +198,11 @@ async def _position_at(api: Api, from_ms: int) -> str:
 
 async def _request_position(api: Api, from_ms: int) -> str:
     stats = await api.stats()
-    oldest_ms = stats["oldest_event_ms"]
-    # An empty log has only its present position.
-    at_ms = None if oldest_ms is None else max(from_ms, oldest_ms)
-    state = await read_state_without_events(api, at_ms)
+    if stats["oldest_event_ms"] is None:
+        # An empty log has only its present position. That is right only if the log is still empty afterwards.
+        present = await read_state_without_events(api)
+        stats = await api.stats()
+        if stats["oldest_event_ms"] is None:
+            return str(present["position"])
+    state = await read_state_without_events(api, max(from_ms, stats["oldest_event_ms"]))
     return str(state["position"])
