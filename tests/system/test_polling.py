@@ -3,6 +3,7 @@
 import ast
 import http.client
 import io
+import json
 import random
 import re
 import subprocess
@@ -17,7 +18,7 @@ from pathlib import Path
 from tests.support.paths import ROOT
 from tests.support.processes.bad_network import numbered, numbers
 from tests.support.processes.child import Child
-from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher, environment
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher, environment, hear, hear_events
 from tests.support.processes.incident_files import exported
 from tests.support.processes.shared_case import SharedCase
 from tests.support.search import SEARCH
@@ -85,6 +86,24 @@ class PollingTests(SharedCase):
         reader = self.daemon(prelude=PATIENT)
         writer = self.daemon("--coalesce-ms=200")
         self.check_adjacent_ranges(reader, self.publisher(writer))
+
+    def test_the_recipe_for_a_history_before_the_live_stream(self) -> None:
+        """Each client connects while events are on their way. It uses a pause, and so receives them in order."""
+        daemon = self.alone()
+        node = self.publisher(daemon)
+        for _ in range(10):
+            node.send(numbered(node.seq, 2))
+            with daemon.watch("?json=true&state=false&paused=true") as ws:
+                to_ms = hear(ws)["newest_timestamp_ms"]
+                node.send(numbered(node.seq, 2))
+                past = []
+                if to_ms is not None:
+                    ws.send(json.dumps({"type": "history", "from_ms": 0, "to_ms": to_ms}))
+                    while (message := hear(ws))["type"] != "history_end":
+                        past += message["data"]["events"]
+                ws.send('{"type":"resume","catch_up":true}')
+                live = hear_events(ws, node.seq - len(past))
+            self.assertEqual(numbers(past + live), list(range(node.seq)))
 
     def test_an_export_until_now_has_the_open_window(self) -> None:
         daemon = self.alone("--coalesce-ms=1000")
