@@ -26,6 +26,13 @@ class RustCrate(SynchronousTestCase):
         copy = CRATE / "proto/vizd.proto"
         self.assertEqual(copy.read_text(), original.read_text(), f"copy {original} to {copy}")
 
+    def test_its_stand_ins_have_the_u8_fields_of_the_catalogue(self) -> None:
+        build_script = (CRATE / "stand-ins/build.rs").read_text()
+        [declaration] = re.findall(r"const U8_FIELDS[^;]*;", build_script)
+        listed = set(re.findall(r'"(\w+)"', declaration))
+        in_catalogue = {field.name for kind in KINDS for field in kind.all_fields if field.value_type == "u8"}
+        self.assertEqual(listed, in_catalogue, "update U8_FIELDS in publishers/rust/stand-ins/build.rs")
+
     def test_its_tests_compile_the_examples_of_the_page(self) -> None:
         blocks = re.findall(r"```rust\n(.*?)```", CONNECTING_A_NODE, re.DOTALL)
         for block, source in zip(blocks, ("src/meter.rs", "src/swim.rs"), strict=True):

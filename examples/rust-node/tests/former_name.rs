@@ -1,22 +1,19 @@
 //! The library, the macros and the program work under the name `rust-node`.
 #![cfg(feature = "nori-observe")]
-#![allow(dead_code)] // Only a part of NoriKV's types is used.
-
-#[path = "../../../publishers/rust/tests/nori_observe/mod.rs"]
-mod nori_observe;
-#[path = "../../../publishers/rust/tests/nori_swim/mod.rs"]
-mod nori_swim;
 
 use std::{process::Command, sync::Arc};
 
-use nori_observe::{CacheEvt, Meter, VizEvent};
+use norikv_vizd_stand_ins::nori_observe::{self, CacheEvt, Meter, VizEvent};
+use norikv_vizd_stand_ins::nori_swim::{self, MembershipEvent};
 use rust_node::{Node, Publisher};
+use tokio::sync::broadcast::Receiver;
 
 rust_node::nori_meter!(crate::nori_observe);
 
 /// Compiles only if this macro is there, too.
-fn report(publisher: Arc<Publisher>, swim: nori_swim::SwimNode) {
-    tokio::spawn(rust_node::report_swim!(crate::nori_swim, publisher, swim.events(), |_| {}));
+#[allow(dead_code)]
+fn report(publisher: Arc<Publisher>, events: Receiver<MembershipEvent>) {
+    tokio::spawn(rust_node::report_swim!(crate::nori_swim, publisher, events, |_| {}));
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 /// Defines `VizMeter`, which implements the `Meter` of the crate `nori_observe`; the argument is that crate's path.
 ///
 /// ```no_run
-/// # mod nori_observe { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nori_observe/mod.rs")); }
+/// # use norikv_vizd_stand_ins::nori_observe;
 /// # struct Config { node_id: String, data_dir: std::path::PathBuf }
 /// # async fn node(config: Config, shard_id: u32) -> Result<(), Box<dyn std::error::Error>> {
 /// use std::{sync::Arc, time::Duration};

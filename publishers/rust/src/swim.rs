@@ -14,8 +14,9 @@ use crate::wire::{SwimEvt, SwimKind, viz_event::Event};
 /// number of events that this receiver has missed.
 ///
 /// ```no_run
-/// # mod nori_swim { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nori_swim/mod.rs")); }
-/// # fn node(publisher: std::sync::Arc<norikv_vizd_publisher::Publisher>, swim: nori_swim::SwimNode) {
+/// # use norikv_vizd_stand_ins::nori_swim;
+/// # trait SwimNode { fn events(&self) -> tokio::sync::broadcast::Receiver<nori_swim::MembershipEvent>; }
+/// # fn node(publisher: std::sync::Arc<norikv_vizd_publisher::Publisher>, swim: impl SwimNode) {
 /// // Before the SwimNode starts.
 /// let on_missed = |count| eprintln!("norikv-vizd: {count} events of Swim were missed");
 /// tokio::spawn(norikv_vizd_publisher::report_swim!(nori_swim, publisher.clone(), swim.events(), on_missed));

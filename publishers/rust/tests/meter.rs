@@ -2,14 +2,12 @@
 #![cfg(feature = "nori-observe")]
 
 mod daemon;
-#[allow(dead_code)] // The tests use no gauge.
-mod nori_observe;
 
 use std::sync::Arc;
 
 use daemon::Daemon;
-use nori_observe::*;
 use norikv_vizd_publisher::{Node, node_number};
+use norikv_vizd_stand_ins::nori_observe::{self, *};
 
 norikv_vizd_publisher::nori_meter!(crate::nori_observe);
 

@@ -2,36 +2,34 @@
 #![cfg(feature = "nori-observe")]
 
 mod daemon;
-#[allow(dead_code)] // Addresses and incarnations are not reported.
-mod nori_swim;
 
 use std::sync::{Arc, mpsc};
 
 use daemon::{Daemon, TIMEOUT};
-use nori_swim::{MembershipEvent::*, SwimNode};
 use norikv_vizd_publisher::{Node, node_number};
+use norikv_vizd_stand_ins::nori_swim::{self, MembershipEvent::*};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs twistd with norikv-vizd in the PATH"]
 async fn every_event_but_joined_is_reported_also_after_missed_ones() {
     let daemon = Daemon::start(0);
     let publisher = Arc::new(daemon.publisher(Node { number: 1, name: "node-1".into(), version: "0.4.2".into() }));
-    let swim = SwimNode(tokio::sync::broadcast::channel(8).0);
+    let (swim, receiver) = tokio::sync::broadcast::channel(8);
     let (missed, missed_counts) = mpsc::channel();
     let on_missed = move |count| missed.send(count).unwrap();
-    let reporting = norikv_vizd_publisher::report_swim!(crate::nori_swim, publisher.clone(), swim.events(), on_missed);
+    let reporting = norikv_vizd_publisher::report_swim!(crate::nori_swim, publisher.clone(), receiver, on_missed);
 
     let other = || "node-2".to_string();
-    let joined = || MemberJoined { id: other(), addr: "127.0.0.1:1".parse().unwrap() };
+    let joined = || MemberJoined { unread: () };
     let events = [
-        MemberSuspect { id: other(), incarnation: 0 },
-        MemberAlive { id: other(), incarnation: 1 },
+        MemberSuspect { id: other(), unread: () },
+        MemberAlive { id: other(), unread: () },
         MemberFailed { id: other() },
         joined(),
         MemberLeft { id: "node-1".into() },
     ];
     for event in std::iter::repeat_with(joined).take(5).chain(events) {
-        swim.0.send(event).unwrap();
+        swim.send(event).unwrap();
     }
     drop(swim);
     tokio::spawn(reporting).await.unwrap();
