@@ -206,6 +206,13 @@ class FirstFsyncTests(SynchronousTestCase):
             self.assertEqual(self.cluster.rules(), {"fsync-stopped"})
             self.assertIsNone(self.cluster.incidents.summary().severity)
 
+    def test_after_its_first_fsync_an_applied_write_ends_no_warning(self) -> None:
+        self.cluster.open_shards(3)
+        self.cluster.write(1, 1, 2, 3)
+        self.write_without_node_3()
+        self.cluster.apply(3, 1, 2, 3)
+        self.assertIn("fsync-stopped", {each.rule for each in self.cluster.folds.insight.open_findings()})
+
     def test_no_advice_counts_on_it(self) -> None:
         self.cluster.open_shards(3)
         self.write_without_node_3()

@@ -53,7 +53,10 @@ class FsyncStopped(NodeRule):
         "A node that is up has reported no fsync for `after_s`, while other nodes go on, and its clients"
         " [are not the reason](verdicts.md#disks)."
     )
-    closes_when = "It reports an fsync; or it is not up any more."
+    closes_when = (
+        "It reports an fsync; or it has never reported an fsync, and applies a write; or its probe hangs, or finds the"
+        " disk full or failing; or it is not up any more."
+    )
     limitations = "The rule finds nothing if the fsyncs of all nodes have stopped. `disk-hanging` does."
     inputs = ("Wal.Fsync",)
     # After 7 s, a node that sends nothing at all no longer counts as up, and so gets no finding from this rule.
