@@ -131,6 +131,15 @@ class UnconnectedNodeTests(Case):
         self.list_node()
         self.assert_pages_only_at_its_death()
 
+    def test_one_whose_confirmation_is_never_withdrawn_is_unreachable_until_it_is_watched(self) -> None:
+        self.cluster.report("Confirm", [4], [1, 2, 3])
+        self.cluster.apply(60, 1, 2, 3)
+        self.assertEqual(self.cluster.verdicts()[4], "unreachable")
+        self.cluster.send(marks=[mark(4, STAND_IN, connected=True)])
+        self.assertEqual(self.cluster.verdicts()[4], "up")
+        self.cluster.apply(70, 1, 2, 3)
+        self.assertEqual((self.cluster.verdicts()[4], self.cluster.one().open), ("up", False))
+
     def test_one_that_left_a_week_ago_does_not_page_for_a_still_older_alive(self) -> None:
         self.cluster.report("Leave", [4], [1, 2], age_ms=7 * 86_400_000, restated=True)
         self.cluster.report("Alive", [4], [3], age_ms=30 * 86_400_000, restated=True)

@@ -45,6 +45,13 @@ class UnknownReplicaTests(SynchronousTestCase):
         self.assertEqual(cluster.titles(), ["CRITICAL: Node 2 died."])
         self.assertEqual(cluster.one().impact.shards, 0)
 
+    def test_with_fsyncs_alone_the_shards_seem_to_have_lost_their_majority(self) -> None:
+        cluster = NotifiedCluster(2, shards=4, leaders=[1])
+        cluster.write(40, 1, 2)
+        end(cluster, 2)
+        cluster.write(10, 1)
+        self.assertEqual(cluster.reasons(), {"no-majority": 4})
+
     def test_the_writes_of_one_shard_speak_for_the_idle_shards_of_the_same_nodes(self) -> None:
         cluster = busy(2)
         end(cluster, 2)

@@ -67,6 +67,11 @@ class RestatedReportTests(SynchronousTestCase):
             cluster.wait(20)
             self.assertEqual(cluster.titles(), ["CRITICAL: Node 3 disconnected."])
 
+    def test_a_connected_node_that_restates_its_own_leave_has_left(self) -> None:
+        for cluster in restated("Leave", {1: [], 2: [], 3: [3]}):
+            cluster.wait(20)
+            self.assertEqual((cluster.verdicts(), cluster.talking()), (ALL_UP | {3: "left"}, [1, 2, 3]))
+
     def test_a_confirmed_node_that_does_not_connect_pages(self) -> None:
         for cluster in restated("Confirm", {1: [3], 2: [3]}):
             cluster.wait(12)
@@ -119,6 +124,14 @@ class OldConfirmationTests(SynchronousTestCase):
             cluster.apply(15, 1, 2)
             self.assert_warns(cluster)
             cluster.wait(135)
+            self.assert_warns(cluster)
+
+    def test_it_holds_about_13_s_after_the_node_has_connected(self) -> None:
+        for report_writes in (NotifiedCluster.apply, NotifiedCluster.write):
+            cluster = next(self.clusters())
+            report_writes(cluster, 12, 1, 2)
+            self.assertEqual(cluster.verdicts(), ALL_UP)
+            report_writes(cluster, 2, 1, 2)
             self.assert_warns(cluster)
 
     def test_the_leave_of_a_second_node_then_pages(self) -> None:
