@@ -410,7 +410,7 @@ class PositionTests(BudgetCursorCase):
             self.window(*swims(1, turn))
             theirs.hear_all()
         described = ours.session.stats_fields()
-        self.assertEqual((described["lag_windows"], described["lag_ms"]), (3, 1_000_150))
+        self.assertEqual((described["lag_windows"], described["lag_ms"]), (3, 150))
         ours.hear()
         self.assertEqual(ours.session.stats_fields()["lag_ms"], 100)
 
