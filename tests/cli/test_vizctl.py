@@ -512,6 +512,7 @@ class ErrorTests(VizctlCase):
         for arguments, hint in (
             (("history", "--since", "-5m"), "the nearest known one is --from (see vizctl history --help)"),
             (("export", "x", "--until=now"), "the nearest known one is --to ("),
+            (("tail", "--token", "x"), "the nearest known one is --token-file ("),
             (("tail", "--node", "1"), "the nearest known one is --nodes ("),
             (("tail", "--since", "-5m"), "no such option '--since': the known ones are --last, --"),
         ):

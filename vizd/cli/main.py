@@ -89,7 +89,9 @@ def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
     text = error.format_message()
     if isinstance(error, click.NoSuchOption) and error.ctx:
         # Click's own hint counts the dashes as a similarity, and so offers --json for --since.
-        hint = name_hint(error.option_name, _long_options(error.ctx))
+        parameters = error.ctx.command.get_params(error.ctx)
+        long_options = [name for parameter in parameters for name in parameter.opts if name.startswith("--")]
+        hint = name_hint(error.option_name, long_options)
         text = f"no such option {error.option_name!r}: {hint}"
     if isinstance(error, click.UsageError) and error.ctx:
         text += f" (see {error.ctx.command_path} --help)"
@@ -97,12 +99,6 @@ def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
     if _command_name() == status.name:
         exit_with_error(text, ExitStatus.UNKNOWN.value)
     exit_with_error(text, error.exit_code)
-
-
-def _long_options(context: click.Context) -> list[str]:
-    """Return the options of a command that start with two dashes."""
-    parameters = context.command.get_params(context)
-    return [name for parameter in parameters for name in parameter.opts if name.startswith("--")]
 
 
 def _command_name() -> str | None:

@@ -8,7 +8,7 @@ import math
 import re
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Annotated, Any, Literal, NamedTuple, get_args
+from typing import Annotated, Any, Literal, get_args
 
 import msgpack
 import msgspec
@@ -17,6 +17,7 @@ from vizd.events.selection import ID_EXCLUSION, MAX_ID
 from vizd.util.time_units import unix_time_ms
 
 __all__ = [
+    "KEYS_BY_TYPE",
     "ClientMessage",
     "FilterMessage",
     "HistoryCancelMessage",
@@ -25,7 +26,6 @@ __all__ = [
     "PauseMessage",
     "PingMessage",
     "ResumeMessage",
-    "UnknownKeys",
     "parse_message",
 ]
 
@@ -56,14 +56,6 @@ class InvalidMessage(ValueError):
     def __init__(self, code: _ErrorCode, text: str) -> None:
         super().__init__(text)
         self.code = code
-
-
-class UnknownKeys(NamedTuple):
-    """The keys of a message that are ignored, and those that its type has."""
-
-    message_type: str
-    keys: list[str]
-    known_keys: tuple[str, ...]
 
 
 class _Message(msgspec.Struct, tag_field="type"):
@@ -108,7 +100,7 @@ class PingMessage(_Message, tag="ping"):
 
 
 ClientMessage = FilterMessage | PauseMessage | ResumeMessage | HistoryMessage | HistoryCancelMessage | PingMessage
-_KEYS_BY_TYPE = {str(each.__struct_config__.tag): each.__struct_fields__ for each in get_args(ClientMessage)}
+KEYS_BY_TYPE = {str(each.__struct_config__.tag): each.__struct_fields__ for each in get_args(ClientMessage)}
 """The keys of each type of message, apart from ``type``."""
 _VALUE_NAMES = {
     type(None): "null",
@@ -122,11 +114,11 @@ _VALUE_NAMES = {
 
 
 def parse_message(
-    payload: bytes, is_binary: bool, on_unknown_keys: Callable[[UnknownKeys], None] = lambda _: None
+    payload: bytes, is_binary: bool, on_unknown_keys: Callable[[str, list[str]], None] = lambda *_: None
 ) -> ClientMessage:
     """Parse a message: MessagePack if ``is_binary``, else JSON in UTF-8.
 
-    :param on_unknown_keys: is called if the message has any, even if it is invalid.
+    :param on_unknown_keys: is called with the type and these keys if the message has any, even if it is invalid.
     :raises InvalidMessage: it is invalid.
     """
     fields = _decode(payload, is_binary)
@@ -135,18 +127,18 @@ def parse_message(
         raise InvalidMessage("malformed", f'a message is a map such as {{"type":"ping"}}, not {value_name}')
 
     message_type = fields.get("type")
-    if not isinstance(message_type, str) or message_type not in _KEYS_BY_TYPE:
+    if not isinstance(message_type, str) or message_type not in KEYS_BY_TYPE:
         if isinstance(message_type, str):
             problem = f"unknown type {message_type[:_MAX_QUOTED_CHARACTERS]!r}"
         else:
             problem = "type is missing or not a string"
-        raise InvalidMessage("unknown_type", f"{problem}: use one of {', '.join(_KEYS_BY_TYPE)}")
+        raise InvalidMessage("unknown_type", f"{problem}: use one of {', '.join(KEYS_BY_TYPE)}")
 
-    known_keys = _KEYS_BY_TYPE[message_type]
-    # In MessagePack, a key can be binary.
-    unknown_keys = [str(key) for key in fields if key != "type" and key not in known_keys]
+    known_keys = ("type", *KEYS_BY_TYPE[message_type])
+    # A binary key of MessagePack is not ignored: it makes the message invalid.
+    unknown_keys = [key for key in fields if isinstance(key, str) and key not in known_keys]
     if unknown_keys:
-        on_unknown_keys(UnknownKeys(message_type, unknown_keys, known_keys))
+        on_unknown_keys(message_type, unknown_keys)
 
     try:
         message = msgspec.convert(fields, ClientMessage)

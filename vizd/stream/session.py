@@ -36,7 +36,6 @@ from vizd.stream.requests import (
     PauseMessage,
     PingMessage,
     ResumeMessage,
-    UnknownKeys,
     parse_message,
 )
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
@@ -60,14 +59,14 @@ class Session:
         updates: ClientUpdates | None = None,
         history_refusal: Callable[[], str | None] = lambda: None,
         request_missing_windows: Callable[[int], bool] = lambda _: False,
-        on_unknown_keys: Callable[[UnknownKeys], None] = lambda _: None,
+        on_unknown_keys: Callable[[str, list[str]], None] = lambda *_: None,
     ) -> None:
         """
         :param live: the cursor of the live stream.
         :param updates: ``None``: the client has requested neither findings nor incidents.
         :param history_refusal: returns why the daemon accepts no history now; ``None``: it accepts one.
         :param request_missing_windows: is called with the end of a history; returns whether that has to wait for them.
-        :param on_unknown_keys: is called for each message of the client that has any.
+        :param on_unknown_keys: as for ``parse_message``.
         """
         self._updates = updates
         self._log = log

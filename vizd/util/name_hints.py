@@ -5,8 +5,8 @@ from difflib import get_close_matches
 
 __all__ = ["name_hint"]
 
-_MIN_SIMILARITY = 0.7
-"""``form`` is near ``from`` by this measure of ``difflib``, and ``format`` is not."""
+_MIN_SIMILARITY = 0.65
+"""By this measure of ``difflib``, ``token`` is near ``token-file``, and ``format`` is not near ``from``."""
 _START = ("from", "from_ms")
 _END = ("to", "to_ms")
 _MEANINGS = {"since": _START, "start": _START, "from": _START, "until": _END, "end": _END, "to": _END}

@@ -771,10 +771,14 @@ class UnknownKeyTests(SynchronousTestCase):
             ({"type": "history", "from": 0, "to_ms": 1}, "the nearest known one is from_ms"),
             ({"type": "history_cancel", "id": 1}, "it has no key but type"),
             ({"type": "pause", "for_ms": 1}, "it has no key but type"),
-            ({"type": "ping", b"id": 1}, "it has no key but type"),
+            ({"type": "ping", "id": 1}, "it has no key but type"),
         ):
             [warning] = self.warnings_for(message)
             self.assertEqual(warning.partition(": ")[2], hint)
+
+    def test_a_binary_key_is_an_error_and_no_warning(self) -> None:
+        self.assertEqual(self.warnings_for({"type": "filter", b"nodes": [1]}), [])
+        self.assertEqual([message["code"] for message in self.client.heard()], ["invalid"])
 
     def test_known_keys_cause_no_warning(self) -> None:
         for message_type, fields in CLIENT_EXAMPLES.items():

@@ -25,7 +25,7 @@ from vizd.messages.websocket import Connected
 from vizd.stream.frames import Frame
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION
 from vizd.stream.position import is_after_head
-from vizd.stream.requests import InvalidMessage, UnknownKeys
+from vizd.stream.requests import KEYS_BY_TYPE, InvalidMessage
 from vizd.stream.session import Session
 from vizd.stream.traffic import Traffic
 from vizd.util.debug_lines import DEBUG_FILTER
@@ -256,16 +256,17 @@ class Dashboard:
                 _logger.debug("{peer} sent {request}: accepted", peer=self._peer, request=outcome)
             self._send_frames()
 
-    def _log_unknown_keys(self, unknown: UnknownKeys) -> None:
+    def _log_unknown_keys(self, message_type: str, keys: list[str]) -> None:
         """Log them, because nothing that the client receives shows that they are ignored."""
-        for key in logged_names(unknown.keys):
+        known_keys = KEYS_BY_TYPE[message_type]
+        for key in logged_names(keys):
             _logger.warn(
                 "the message {about} ignores the key {key!r} of {peer}: {hint}",
                 # The log limits its lines for each ``about``, so frequent pings can't hide a wrong filter.
-                about=unknown.message_type,
+                about=message_type,
                 key=key,
                 peer=self._peer,
-                hint=name_hint(key, unknown.known_keys) if unknown.known_keys else "it has no key but type",
+                hint=name_hint(key, known_keys) if known_keys else "it has no key but type",
             )
 
     def record_activity(self) -> None:
