@@ -21,6 +21,7 @@ from tests.support.incident_maps import incident as incident_map
 from tests.support.processes import preloaded
 from tests.support.processes.bad_network import numbered, numbers
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VIZCTL, RunningCommand, VizctlCase, environment
 from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
@@ -266,6 +267,18 @@ class FollowedRestartTests(VizctlCase):
         self.restart_unnoticed(command, stored=(5,))
         self.assertEqual(self.printed(command, 2), ["restart", 5])
         self.assertEqual(self.end(command)[0], 0)
+
+    def test_it_continues_after_redis_has_lost_the_log(self) -> None:
+        redis = RedisServer()
+        self.addCleanup(redis.close)
+        self.restart(f"--redis-url={redis.url}")
+        self.store(1)
+        command = self.start("history", "--follow", "--json")
+        self.assertEqual(self.printed(command, 1), [1])
+        redis.ask("FLUSHALL")
+        self.assertEqual(self.printed(command, 1), ["restart"])
+        self.store(2)
+        self.assertEqual(self.printed(command, 1), [2])
 
     def test_it_repeats_nothing_of_a_log_that_was_restored_from_a_backup(self) -> None:
         directory = Path(self.mktemp()).absolute()

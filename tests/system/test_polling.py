@@ -18,7 +18,7 @@ from pathlib import Path
 from tests.support.paths import ROOT
 from tests.support.processes.bad_network import numbered, numbers
 from tests.support.processes.child import Child
-from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher, environment, hear, hear_events
+from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, Publisher, environment, hear, hear_events
 from tests.support.processes.incident_files import exported
 from tests.support.processes.shared_case import SharedCase
 from tests.support.search import SEARCH
@@ -104,6 +104,23 @@ class PollingTests(SharedCase):
                 ws.send('{"type":"resume","catch_up":true}')
                 live = hear_events(ws, node.seq - len(past))
             self.assertEqual(numbers(past + live), list(range(node.seq)))
+
+    def test_an_open_connection_gets_no_answer_from_a_log_that_redis_has_lost(self) -> None:
+        self.redis()
+        daemon = self.daemon()
+        with closing(http.client.HTTPConnection("127.0.0.1", daemon.http_port, timeout=TIMEOUT_S)) as connection:
+
+            def status() -> int:
+                connection.request("GET", "/api/history")
+                response = connection.getresponse()
+                response.read()
+                return response.status
+
+            self.assertEqual(status(), 200)
+            self.server.ask("FLUSHALL")
+            daemon.wait_until(lambda: sum(bool(re.search(LISTENING, line)) for line in daemon.lines) == 2)
+            # After the refusal, the client opens a new connection.
+            self.assertEqual([status(), status()], [503, 200])
 
     def test_an_export_until_now_has_the_open_window(self) -> None:
         daemon = self.alone("--coalesce-ms=1000")

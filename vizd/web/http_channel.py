@@ -88,8 +88,10 @@ class SharedLimits(Protocol):
     :ivar connections: the open HTTP connections.
     :ivar request_limit: limits the requests in a reactor iteration.
     :ivar refusals: the number of refused requests, by reason.
+    :ivar is_stopped: its port was closed.
     """
 
+    is_stopped: bool
     connections: Connections
     request_limit: IterationLimit
     refusals: Counter[str]
@@ -102,7 +104,7 @@ class _Stage(Enum):
     """The stage of an HTTP connection. One that is kept open alternates between the last two."""
 
     REFUSED = auto()
-    """It exceeds the limit of connections, and is being closed."""
+    """It is refused, as at the limit of connections, and is being closed."""
     NEW = auto()
     """No data has arrived yet."""
     BUSY = auto()
@@ -146,6 +148,11 @@ class HttpConnection(HTTPChannel):
         if previous_stage is _Stage.REFUSED:
             return
         self._stage = _Stage.BUSY
+        # If Redis has lost its data, the process continues with a new site. This one would answer from the old log.
+        if self.site.is_stopped and previous_stage is not _Stage.BUSY:
+            self._stage = _Stage.REFUSED
+            self._send_error(b"503 Service Unavailable", {b"Retry-After": b"1"}, why="the daemon has stopped")
+            return
         if previous_stage is _Stage.NEW and self.site.report_grpc_client(data, self.transport.getPeer()):
             self._stage = _Stage.REFUSED
             self._send_error(b"400 Bad Request", why="it is gRPC")

@@ -65,7 +65,7 @@ class HttpService(Service):
         super().startService()
 
     def stopService(self) -> Deferred[Any]:
-        """Close the port. Open connections continue."""
+        """Close the port. Answers that have begun continue."""
         super().stopService()
         ports = self._listening
         self._listening = []

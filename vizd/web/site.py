@@ -130,6 +130,7 @@ class _Site(Site):
     # Twisted need not log the start and the stop, because the daemon does.
     noisy = False
     displayTracebacks = False
+    is_stopped = False
     protocol = HttpConnection  # type: ignore[assignment]
 
     def __init__(
@@ -145,6 +146,10 @@ class _Site(Site):
         self._grpc_port = grpc_port
         self.connections = Connections(max_connections, refusals)
         self.request_limit = IterationLimit(REQUESTS_PER_ITERATION, reactor)
+
+    def stopFactory(self) -> None:
+        super().stopFactory()
+        self.is_stopped = True
 
     def log(self, request: HTTPRequest) -> None:
         """Log a request that has been answered."""

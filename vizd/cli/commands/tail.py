@@ -94,7 +94,7 @@ async def print_stream(
         await printer.print_messages(options.subscriber(subscription), last_events)
         # Only ``fills_restarts`` gets here. The stream itself would skip what the daemon has stored since its start.
         while True:
-            position = await _position_after_restart(output, api, printer.reached_ms)
+            position = await _position_after_restart(options, output, printer.reached_ms)
             subscriber = options.subscriber(replace(subscription, position=position), wait=True)
             await printer.print_messages(subscriber, last_events)
 
@@ -172,12 +172,14 @@ async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> N
         output.warn_if_start_is_missing(items[-1], from_ms)
 
 
-async def _position_after_restart(output: Output, api: Api, from_ms: int) -> str:
+async def _position_after_restart(options: CommonOptions, output: Output, from_ms: int) -> str:
     """Return ``_position_at``. Like the stream, wait for as long as the daemon is not available."""
     while True:
         await asyncio.sleep(RESTART_DELAY_S)
         try:
-            return await _position_at(api, from_ms)
+            # On an earlier connection, a daemon before 1.5.3 can still answer from the log that it has replaced.
+            async with options.api() as api:
+                return await _position_at(api, from_ms)
         except DaemonError as error:
             if not error.retryable and error.status != HTTPStatus.GONE:
                 raise
