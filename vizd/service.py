@@ -66,6 +66,8 @@ _logger = Logger("vizd.service")
 DRAIN_TIMEOUT_S = STOP_LIMIT_S - 1
 """Maximum duration of the drain. What has not been sent by then is lost, and an error is logged. The last second of a
 stop is for closing the log."""
+ANSWERS_TIMEOUT_S = 7.0
+"""HTTP answers that have begun get this much of the drain: more than dashboards, but the archive keeps its time."""
 
 
 class CannotStart(Exception):
@@ -351,6 +353,7 @@ class Vizd(MultiService):
 
     async def _stop(self) -> None:
         remaining = list(self)
+        answers_deadline_s = self._context.reactor.seconds() + ANSWERS_TIMEOUT_S
 
         async def stop_in_order() -> None:
             await self._drain()
@@ -359,6 +362,9 @@ class Vizd(MultiService):
             while remaining:
                 service = remaining.pop()
                 await maybeDeferred(service.stopService)
+                # The answers of a replaced daemon continue beside the new one, whose ports must not wait for them.
+                if service is self._http and not self.is_replaced:
+                    await self._http.wait_for_answers(answers_deadline_s)
 
         try:
             await ensureDeferred(stop_in_order()).addTimeout(DRAIN_TIMEOUT_S, self._context.reactor)

@@ -33,3 +33,11 @@ class StaleDaemonTests(PageTestCase):
         self.redis.start()
         page.wait_for("it is live again", lambda: page.mode == "live")
         self.assertNotIn("The state of the cluster is not known", page.text("#wall h1"))
+
+    def test_the_page_loads_at_the_first_try_after_redis_has_lost_the_log(self) -> None:
+        # The browser keeps this connection, and has no script that would use it up.
+        page = self.open("/health")
+        self.redis.ask("FLUSHALL")
+        self.daemon.wait_until(lambda: sum("listening:" in line for line in self.daemon.lines) == 2)
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
+        page.wait_for("its scripts run", lambda: page.mode)

@@ -119,8 +119,10 @@ class PollingTests(SharedCase):
             self.assertEqual(status(), 200)
             self.server.ask("FLUSHALL")
             daemon.wait_until(lambda: sum(bool(re.search(LISTENING, line)) for line in daemon.lines) == 2)
-            # After the refusal, the client opens a new connection.
-            self.assertEqual([status(), status()], [503, 200])
+            self.assertRaises(ConnectionError, status)
+            # The client then opens a new connection.
+            connection.close()
+            self.assertEqual(status(), 200)
 
     def test_an_export_until_now_has_the_open_window(self) -> None:
         daemon = self.alone("--coalesce-ms=1000")

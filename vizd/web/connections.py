@@ -1,4 +1,4 @@
-"""Limits the number of HTTP connections, so that idle ones cannot lock other clients out.
+"""Tracks the open HTTP connections, and limits their number, so that idle ones cannot lock other clients out.
 
 At the limit, a new connection displaces the one that has waited longest for its client: for a TLS handshake, a request
 or the rest of one. A connection that is being answered is never closed. So clients that send nothing displace each
@@ -20,6 +20,9 @@ class TrackedConnection(Protocol):
     def close_immediately(self) -> None:
         """Close the connection without an answer."""
 
+    def close_when_sent(self) -> None:
+        """Accept no further request, and close the connection when it has sent what is written."""
+
 
 class Connections:
     """The open HTTP connections. Each one either waits for its client, or is being answered."""
@@ -34,6 +37,7 @@ class Connections:
         # An ordered set: the one that has waited longest is first.
         self._waiting: dict[TrackedConnection, None] = {}
         self._answering: set[TrackedConnection] = set()
+        self._is_closing = False
 
     def __len__(self) -> int:
         return len(self._waiting) + len(self._answering)
@@ -64,6 +68,14 @@ class Connections:
         if connection in self._answering:
             self._answering.remove(connection)
             self._waiting[connection] = None
+            if self._is_closing:
+                connection.close_when_sent()
+
+    def close_all(self) -> None:
+        """Close the waiting connections now, and each other one after its answer."""
+        self._is_closing = True
+        for connection in list(self._waiting):
+            connection.close_when_sent()
 
     def remove_connection(self, connection: TrackedConnection) -> None:
         """Remove a connection that was closed or became a WebSocket."""

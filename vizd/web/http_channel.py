@@ -12,10 +12,11 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from io import BytesIO
 from itertools import islice
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 from twisted.internet.protocol import connectionDone
 from twisted.logger import Logger, LogPublisher
+from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 from twisted.web.http import HTTPChannel, datetimeToString
 from twisted.web.server import Request
@@ -88,10 +89,8 @@ class SharedLimits(Protocol):
     :ivar connections: the open HTTP connections.
     :ivar request_limit: limits the requests in a reactor iteration.
     :ivar refusals: the number of refused requests, by reason.
-    :ivar is_stopped: its port was closed.
     """
 
-    is_stopped: bool
     connections: Connections
     request_limit: IterationLimit
     refusals: Counter[str]
@@ -103,8 +102,8 @@ class SharedLimits(Protocol):
 class _Stage(Enum):
     """The stage of an HTTP connection. One that is kept open alternates between the last two."""
 
-    REFUSED = auto()
-    """It is refused, as at the limit of connections, and is being closed."""
+    CLOSING = auto()
+    """It is refused, or its site has stopped. Data that still arrives is ignored."""
     NEW = auto()
     """No data has arrived yet."""
     BUSY = auto()
@@ -132,12 +131,19 @@ class HttpConnection(HTTPChannel):
         self.setTimeout(HEADERS_TIMEOUT_S)
         is_accepted = self.site.connections.add_connection(self)
         if not is_accepted:
-            self._stage = _Stage.REFUSED
             self._send_error(b"503 Service Unavailable", {b"Retry-After": b"5"}, why="too many connections")
 
     def close_immediately(self) -> None:
         """Close the connection without an answer, and drop what it has not sent."""
         self.transport.abortConnection()
+
+    def close_when_sent(self) -> None:
+        """Accept no further request, and close the connection when it has sent what is written."""
+        self._stage = _Stage.CLOSING
+        self.loseConnection()
+        # TLS would wait for the client to confirm the close, but an idle client does not read.
+        if isinstance(self.transport, ProtocolWrapper):
+            cast(Any, self.transport.transport).loseConnection()
 
     def release_to_websocket(self) -> None:
         """Stop counting this connection as HTTP, because it is a WebSocket now."""
@@ -145,16 +151,10 @@ class HttpConnection(HTTPChannel):
 
     def dataReceived(self, data: bytes) -> None:
         previous_stage = self._stage
-        if previous_stage is _Stage.REFUSED:
+        if previous_stage is _Stage.CLOSING:
             return
         self._stage = _Stage.BUSY
-        # If Redis has lost its data, the process continues with a new site. This one would answer from the old log.
-        if self.site.is_stopped and previous_stage is not _Stage.BUSY:
-            self._stage = _Stage.REFUSED
-            self._send_error(b"503 Service Unavailable", {b"Retry-After": b"1"}, why="the daemon has stopped")
-            return
         if previous_stage is _Stage.NEW and self.site.report_grpc_client(data, self.transport.getPeer()):
-            self._stage = _Stage.REFUSED
             self._send_error(b"400 Bad Request", why="it is gRPC")
             return
         # A TLS handshake on a port without TLS has no line end, so the client would wait for the timeout.
@@ -189,6 +189,7 @@ class HttpConnection(HTTPChannel):
         """Send an answer without a body, log ``why``, and close the connection."""
         if self.transport is None:
             return
+        self._stage = _Stage.CLOSING
         self._log_refusal(why)
         headers = {
             **(own_headers or {}),
@@ -206,6 +207,8 @@ class HttpConnection(HTTPChannel):
         super().allHeadersReceived()
 
     def allContentReceived(self) -> None:
+        # A pipelined request can have arrived together with the previous one, whose end has set another stage.
+        self._stage = _Stage.BUSY
         self.site.connections.mark_answering(self)
         # Twisted suspends the current timeout during the answer, and starts it again afterwards.
         self.setTimeout(IDLE_TIMEOUT_S)

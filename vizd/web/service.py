@@ -7,6 +7,7 @@ from twisted.application.service import Service
 from twisted.internet.defer import Deferred, gatherResults, maybeDeferred
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IProtocolFactory
+from twisted.internet.task import deferLater
 
 from vizd.access.hosts import join_address, listen_remedy
 
@@ -36,7 +37,7 @@ class HttpService(Service):
         remedy: Callable[[OSError], str] = listen_remedy,
     ) -> None:
         """
-        :param reactor: provides IReactorTCP.
+        :param reactor: provides IReactorTCP and IReactorTime.
         :param remedy: returns what to change if the port cannot be opened.
         """
         self._remedy = remedy
@@ -65,8 +66,14 @@ class HttpService(Service):
         super().startService()
 
     def stopService(self) -> Deferred[Any]:
-        """Close the port. Answers that have begun continue."""
+        """Close the port and the waiting connections. Each other one is closed after its answer."""
         super().stopService()
         ports = self._listening
         self._listening = []
         return gatherResults([maybeDeferred(port.stopListening) for port in ports])
+
+    async def wait_for_answers(self, deadline_s: float) -> None:
+        """After the stop, wait until all connections have sent their answers, or until this time of the reactor."""
+        site: Any = getattr(self.factory, "wrappedFactory", self.factory)
+        while len(site.connections) and self._reactor.seconds() < deadline_s:
+            await deferLater(self._reactor, delay=0.01)

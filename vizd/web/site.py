@@ -130,7 +130,6 @@ class _Site(Site):
     # Twisted need not log the start and the stop, because the daemon does.
     noisy = False
     displayTracebacks = False
-    is_stopped = False
     protocol = HttpConnection  # type: ignore[assignment]
 
     def __init__(
@@ -149,7 +148,8 @@ class _Site(Site):
 
     def stopFactory(self) -> None:
         super().stopFactory()
-        self.is_stopped = True
+        # If Redis has lost its data, the process continues with a new site. This one would answer from the old log.
+        self.connections.close_all()
 
     def log(self, request: HTTPRequest) -> None:
         """Log a request that has been answered."""

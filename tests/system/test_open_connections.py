@@ -1,0 +1,147 @@
+"""What happens to open HTTP connections when a daemon stops, or replaces its log."""
+
+import http.client
+import json
+import re
+import signal
+import socket
+import ssl
+from pathlib import Path
+
+from tests.support.certificates import Authority
+from tests.support.processes.bad_network import numbered
+from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon
+from tests.support.processes.shared_case import SharedCase
+from tests.support.web.memory_http import Answer
+from tests.support.web.port_case import UPGRADE
+from vizd.client.credentials import tls_credentials
+from vizd.client.publisher import Publisher
+
+EVENTS = 60_000
+"""Their history has about 7 MB. The buffers of a connection take at most 4 MiB of it."""
+PATIENT = "import vizd.service; vizd.service.ANSWERS_TIMEOUT_S = 600"
+"""With this prelude, a daemon that waits in vain for a connection logs that the drain did not finish."""
+IMPATIENT = "import vizd.service; vizd.service.ANSWERS_TIMEOUT_S = 0.2"
+
+
+def request(path: str) -> bytes:
+    return f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode()
+
+
+def read_answer(connection: socket.socket) -> tuple[int, bytes]:
+    """Return the status and the body of the only answer that the connection is to receive."""
+    response = http.client.HTTPResponse(connection)
+    response.begin()
+    return response.status, response.read()
+
+
+def read_to_end(connection: socket.socket) -> bytes:
+    with connection.makefile("rb") as received:
+        return received.read()
+
+
+class OpenConnectionTests(SharedCase):
+    authority: Authority | None = None
+    """That of the daemon's certificate; ``None``: the daemon uses no TLS."""
+
+    def start(self, *options: str, prelude: str = PATIENT) -> Daemon:
+        daemon = Daemon(*options, prelude=prelude)
+        self.addCleanup(daemon.kill)
+        return daemon
+
+    def dial(self, daemon: Daemon) -> socket.socket:
+        connection = socket.socket()
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65_536)
+        connection.settimeout(TIMEOUT_S)
+        connection.connect(("127.0.0.1", daemon.http_port))
+        if self.authority is not None:
+            trust = ssl.create_default_context(cafile=self.authority.path)
+            connection = trust.wrap_socket(connection, server_hostname="127.0.0.1")
+        self.addCleanup(connection.close)
+        return connection
+
+    def idle_connection(self, daemon: Daemon) -> socket.socket:
+        connection = self.dial(daemon)
+        connection.sendall(request("/api/stats"))
+        self.assertEqual(read_answer(connection)[0], 200)
+        return connection
+
+    def fill_log(self, daemon: Daemon) -> None:
+        credentials = self.authority and tls_credentials(ca=self.authority.path)
+        node = Publisher(f"127.0.0.1:{daemon.grpc_port}", 1, "one", credentials=credentials)
+        node.start()
+        node.emit_all(numbered(0, EVENTS))
+        self.assertTrue(node.close(TIMEOUT_S))
+
+    def begin_history(self, daemon: Daemon) -> tuple[socket.socket, bytes]:
+        """Request a history between two pipelined requests. Return the connection, and the start of that answer."""
+        self.fill_log(daemon)
+        connection = self.dial(daemon)
+        connection.sendall(request("/health") + request("/api/history") + request("/api/stats"))
+        received = b""
+        while b"batches" not in received:
+            received += connection.recv(1_000)
+        return connection, Answer(received).rest
+
+    def check_whole_history(self, connection: socket.socket, start: bytes) -> None:
+        """Check that the answer is complete, and that the connection ends without a further one."""
+        connection.sendall(request("/api/stats"))
+        answer = Answer(start + read_to_end(connection))
+        self.assertEqual((answer.status, answer.is_whole, answer.rest), (200, True, b""))
+        self.assertEqual(answer.json["total_events"], EVENTS)
+
+    def check_sigterm(self, daemon: Daemon) -> None:
+        """An idle client that never reads does not delay the end."""
+        answered, start = self.begin_history(daemon)
+        unread = self.idle_connection(daemon)
+        half_sent = self.idle_connection(daemon)
+        half_sent.sendall(b"GET /api/stats HT")
+        idle = self.idle_connection(daemon)
+        daemon.process.send_signal(signal.SIGTERM)
+        self.assertEqual([read_to_end(idle), read_to_end(half_sent)], [b"", b""])
+        self.check_whole_history(answered, start)
+        self.assertEqual(daemon.wait(), 0)
+        self.assertEqual(read_to_end(unread), b"")
+        self.assertEqual([line for line in daemon.lines if re.search(" (error|critical) ", line)], [])
+
+    def test_sigterm_closes_waiting_connections_and_finishes_an_answer(self) -> None:
+        self.check_sigterm(self.start(f"--data-dir={Path(self.mktemp()).absolute()}"))
+
+    def test_sigterm_does_the_same_with_tls(self) -> None:
+        self.authority = Authority(Path(self.mktemp()).absolute())
+        cert, key = self.authority.signed("127.0.0.1")
+        self.check_sigterm(self.start(f"--tls-cert={cert}", f"--tls-key={key}"))
+
+    def test_a_client_that_does_not_read_delays_the_end_only_until_the_timeout(self) -> None:
+        daemon = self.start(prelude=IMPATIENT)
+        connection, start = self.begin_history(daemon)
+        self.assertEqual(daemon.end(), 0)
+        self.assertFalse(daemon.has_said("finish"), daemon.lines)
+        self.assertNotIn(b"total_events", start + read_to_end(connection))
+
+    def test_ready_answers_during_the_drain(self) -> None:
+        daemon = self.start()
+        kept = self.idle_connection(daemon)
+        # The drain waits for this dashboard, which does not answer the close.
+        dashboard = self.dial(daemon)
+        dashboard.sendall(UPGRADE % daemon.http_port)
+        self.assertIn(b" 101 ", dashboard.recv(1_000))
+        daemon.process.send_signal(signal.SIGTERM)
+        daemon.wait_for("draining")
+        for connection in (kept, self.dial(daemon)):
+            connection.sendall(request("/ready"))
+            status, body = read_answer(connection)
+            self.assertEqual((status, json.loads(body)["status"]), (503, "not ready"))
+        dashboard.close()
+        self.assertEqual(daemon.wait(), 0)
+
+    def test_a_replaced_log_finishes_an_answer_beside_the_new_one_and_answers_no_later_request(self) -> None:
+        daemon = self.start(f"--redis-url={self.redis().url}")
+        answered, start = self.begin_history(daemon)
+        idle = self.idle_connection(daemon)
+        self.server.ask("FLUSHALL")
+        daemon.wait_until(lambda: sum(bool(re.search(LISTENING, line)) for line in daemon.lines) == 2)
+        self.assertEqual(read_to_end(idle), b"")
+        self.assertEqual(daemon.get("/api/history")[1]["total_events"], 0)
+        self.check_whole_history(answered, start)
+        self.assertFalse(daemon.has_said("finish"), daemon.lines)
