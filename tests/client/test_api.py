@@ -1,6 +1,7 @@
 """Tests of ``vizd.client.api`` with a daemon, and with servers that are not a daemon."""
 
 import asyncio
+import json
 import socket
 from collections.abc import Awaitable, Callable
 from contextlib import closing
@@ -182,7 +183,7 @@ class ApiTests(TestCase):
                         elif len(checks) < checks_until_dead:
                             writer.write(b'HTTP/1.0 200 OK\r\n\r\n{"status":"ok"}')
                         else:
-                            writer.write(b'HTTP/1.0 503 \r\n\r\n{"message":"the proxy has no server"}')
+                            writer.write(b'HTTP/1.0 503 \r\n\r\n{"status":503,"message":"no server"}')
 
                 def on_wait() -> None:
                     checks.append(None)
@@ -202,6 +203,17 @@ class ApiTests(TestCase):
         self.assertEqual(export(checks_until_dead=5), (b"file", 5))
         with self.assertRaisesRegex(DaemonError, "/api/export: timeout"):
             export(checks_until_dead=1)
+
+    def test_the_report_of_an_unhealthy_daemon_is_returned(self) -> None:
+        report = {"status": "unhealthy", "version": "1.5.4", "reasons": ["the tick is 6 s late"]}
+        port = serve_once(self, b"HTTP/1.0 503 \r\n\r\n" + json.dumps(report).encode())
+        self.assertEqual(self.ask(port, lambda api: api.health()), report)
+
+    def test_a_503_that_is_no_health_report_is_a_retryable_error(self) -> None:
+        for body in (b"", b"<h1>No server</h1>", b"[]", b'{"message":"no server"}', b'{"status":503}', b"\xff"):
+            port = serve_once(self, b"HTTP/1.0 503 \r\nRetry-After: 5\r\n\r\n" + body)
+            error = self.error_of(port, lambda api: api.health())
+            self.assertEqual((error.status, error.retryable, error.retry_after_s), (503, True, 5), body)
 
     def test_an_older_daemon_without_incidents_is_reported(self) -> None:
         body = b'{"error":{"code":"not_found","message":"there is no /api/incidents: see /, /health"}}'

@@ -84,7 +84,7 @@ class Api:
 
     async def health(self) -> dict[str, Any]:
         """Return ``/health``, also if the daemon is unhealthy."""
-        return await self._http.get_map("/health", {}, statuses=(HTTPStatus.OK, HTTPStatus.SERVICE_UNAVAILABLE))
+        return await self._http.get_health()
 
     async def state(
         self,

@@ -3,8 +3,8 @@
 import asyncio
 import re
 import ssl
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Container, Mapping
-from contextlib import aclosing, asynccontextmanager
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
+from contextlib import aclosing, asynccontextmanager, suppress
 from http import HTTPStatus
 from typing import Any
 
@@ -71,24 +71,32 @@ class HttpClient:
         """Return the URL of a path, for the text of an error."""
         return f"{self._address.url}{path}"
 
-    async def get_body(self, path: str, parameters: Parameters, statuses: Container[int] = (HTTPStatus.OK,)) -> bytes:
-        """Return the body of an answer.
-
-        :param statuses: those of a successful response.
-        """
-        async with self._get(path, parameters, statuses=statuses) as pieces:
+    async def get_body(self, path: str, parameters: Parameters) -> bytes:
+        """Return the body of an answer."""
+        async with self._get(path, parameters) as (_, pieces):
             return await _read_body(self.url(path), pieces, self._max_answer_bytes)
 
-    async def get_map(
-        self, path: str, parameters: Parameters, statuses: Container[int] = (HTTPStatus.OK,)
-    ) -> dict[str, Any]:
+    async def get_map(self, path: str, parameters: Parameters) -> dict[str, Any]:
         """The same as ``get_body``, for an answer that is a JSON object."""
-        body = await self.get_body(path, parameters, statuses)
+        body = await self.get_body(path, parameters)
         return decode_map(self.url(path), body)
+
+    async def get_health(self) -> dict[str, Any]:
+        """Return the answer of ``/health``, also that of an unhealthy daemon. Any other 503 is a refusal."""
+        url = self.url("/health")
+        async with self._get("/health", {}, other_status=HTTPStatus.SERVICE_UNAVAILABLE) as (response, pieces):
+            body = await _read_body(url, pieces, self._max_answer_bytes)
+        if response.status_code == HTTPStatus.OK:
+            return decode_map(url, body)
+        with suppress(DaemonError):
+            report = decode_map(url, body)
+            if report.get("status") == "unhealthy":
+                return report
+        raise from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
 
     async def get_pieces(self, path: str, parameters: Parameters) -> AsyncGenerator[bytes, None]:
         """Yield the body of an answer in pieces, as they arrive."""
-        async with self._get(path, parameters) as pieces:
+        async with self._get(path, parameters) as (_, pieces):
             async for piece in pieces:
                 yield piece
 
@@ -96,7 +104,7 @@ class HttpClient:
         """Yield the JSON object in each line of an answer, as it arrives."""
         url = self.url(path)
         async with (
-            self._get(path, parameters, accept="application/x-ndjson") as pieces,
+            self._get(path, parameters, accept="application/x-ndjson") as (_, pieces),
             aclosing(_read_lines(url, pieces, self._max_line_bytes)) as lines,
         ):
             async for line in lines:
@@ -104,16 +112,11 @@ class HttpClient:
 
     @asynccontextmanager
     async def _get(
-        self,
-        path: str,
-        parameters: Parameters,
-        *,
-        statuses: Container[int] = (HTTPStatus.OK,),
-        accept: str | None = None,
-    ) -> AsyncIterator[AsyncIterator[bytes]]:
-        """Send a request, and yield an iterator over the pieces of its body.
+        self, path: str, parameters: Parameters, *, other_status: int | None = None, accept: str | None = None
+    ) -> AsyncIterator[tuple[httpx.Response, AsyncIterator[bytes]]]:
+        """Send a request, and yield its response and an iterator over the pieces of the body.
 
-        :param statuses: those of a successful response.
+        :param other_status: one beside 200 that is not raised as a refusal.
         :param accept: the media type to ask for.
         :raises DaemonError: the request has failed, also while the caller reads the body.
         """
@@ -131,9 +134,9 @@ class HttpClient:
             async with self._while_daemon_lives(is_costly):
                 response = await self._http.send(request, stream=True)
             async with aclosing(response), aclosing(self._read_pieces(response, is_costly)) as pieces:
-                if response.status_code not in statuses:
+                if response.status_code not in (HTTPStatus.OK, other_status):
                     raise await _read_refusal(url, response, pieces)
-                yield pieces
+                yield response, pieces
         except httpx.HTTPError as error:
             raise self._request_error(url, error) from None
 
@@ -170,7 +173,7 @@ class HttpClient:
         while True:
             await asyncio.sleep(self._timeout_s / _CHECKS_PER_TIMEOUT)
             try:
-                health = await self.get_map("/health", {}, statuses=(HTTPStatus.OK, HTTPStatus.SERVICE_UNAVAILABLE))
+                health = await self.get_health()
             except DaemonError:
                 continue
             # A proxy can answer in place of a dead daemon.

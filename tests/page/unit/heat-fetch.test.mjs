@@ -59,7 +59,8 @@ test("a request for the past waits while the daemon is alive, and no longer", as
   globalThis.fetch = (url, { signal }) =>
     new Promise((resolve, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason));
-      if (isAlive && url.pathname === "/health") resolve({ json: () => ({ status: "ok" }) });
+      // A proxy answers in place of the dead daemon.
+      if (url.pathname === "/health") resolve({ json: () => ({ status: isAlive ? "ok" : 503 }) });
     });
   const failed = [];
   get("api/state", { at: 1 }).catch(() => failed.push("past"));

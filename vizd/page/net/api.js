@@ -146,7 +146,8 @@ function isAboutThePast({ at = undefined, to = Infinity }) {
 async function isDaemonAlive(signal) {
   try {
     const response = await fetch(urlOf("health", ""), { signal, cache: "no-store" });
-    return "status" in (await response.json());
+    const { status } = await response.json();
+    return ["ok", "degraded", "unhealthy"].includes(status);
   } catch {
     return false;
   }
