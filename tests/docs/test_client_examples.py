@@ -204,9 +204,23 @@ class Examples(SynchronousTestCase):
         with self.running("publish_twisted.py") as output:
             output.wait_for("1 of 1 events stored")
 
+    def test_a_node_loses_nothing_on_sigterm(self) -> None:
+        block, _ = BLOCKS
+        text = block.replace("127.0.0.1:9091", f"127.0.0.1:{daemon().grpc_port}")
+        process = Child([sys.executable, "-c", text], stdout=subprocess.PIPE, text=True)
+        self.addCleanup(process.kill)
+
+        def stored_count() -> int:
+            return int(answer_of("/api/history?nodes=14")["total_events"])
+
+        daemon().wait_until(lambda: stored_count() > 0)
+        process.terminate()
+        output, _ = process.communicate()
+        self.assertEqual((process.returncode, output), (0, f"{stored_count()} of {stored_count()} events stored\n"))
+
     def test_token_and_tls(self) -> None:
         """This block of the page is not a whole program: it creates clients, but does not connect them."""
-        [block] = BLOCKS
+        _, block = BLOCKS
         Authority(self.directory, "ca")
         names: dict[str, Any] = {}
         with chdir(self.directory):

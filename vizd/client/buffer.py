@@ -175,14 +175,17 @@ class SendBuffer:
         The dropped event can be ``event`` itself. An event that alone exceeds a limit is always dropped.
         """
         # This runs for each event, so the usual case calls no other method.
-        if len(event) > self._max_event_bytes:
+        size = len(event)
+        if size > self._max_event_bytes:
             self.refuse(event_class)
             return
+        entries = self._waiting[event_class]
+        # A signal handler can raise at each call, as at Ctrl-C. So there is none between these changes.
         self.emitted += 1
-        self._waiting[event_class].append((self.emitted, event))
         self.waiting += 1
         self._buffered_events += 1
-        self._buffered_bytes += len(event)
+        self._buffered_bytes += size
+        entries.append((self.emitted, event))
         while self._buffered_events > self._max_events or self._buffered_bytes > self._max_bytes:
             self._drop_one()
 
@@ -224,7 +227,10 @@ class SendBuffer:
                 if len(event) <= max_event_bytes:
                     entries.append((ordinal, event))
                 else:
-                    self._drop_waiting(event, event_class)
+                    self.waiting -= 1
+                    self._buffered_events -= 1
+                    self._buffered_bytes -= len(event)
+                    self._count_dropped(event_class)
 
     def _replace_larger_unacked(self, max_event_bytes: int, instead: bytes) -> None:
         # After ``rewind``, all unacked events are in this queue.
@@ -250,15 +256,13 @@ class SendBuffer:
         for event_class in _DROP_ORDER:
             entries = self._waiting[event_class]
             if entries:
+                # As in ``add``, no call comes between the change of these counts and that of the queue.
+                self.waiting -= 1
+                self._buffered_events -= 1
                 _, event = entries.popleft()
-                self._drop_waiting(event, event_class)
+                self._buffered_bytes -= len(event)
+                self._count_dropped(event_class)
                 return
-
-    def _drop_waiting(self, event: bytes, event_class: EventClass) -> None:
-        self._buffered_bytes -= len(event)
-        self._buffered_events -= 1
-        self.waiting -= 1
-        self._count_dropped(event_class)
 
     def _count_dropped(self, event_class: EventClass) -> None:
         self.dropped[event_class] += 1

@@ -7,10 +7,12 @@ data would be half changed. With one lock for the process, there is no order in 
 import os
 import threading
 
-__all__ = ["FORK_LOCK"]
+__all__ = ["FORK_LOCK", "holds_fork_lock"]
 
 FORK_LOCK = threading.RLock()
 """Hold it only briefly, and never around code of the host program. It is reentrant, so a signal handler can fork."""
+holds_fork_lock = FORK_LOCK._is_owned  # type: ignore[attr-defined]
+"""Returns whether the calling thread holds it, as a signal handler does that has interrupted ``emit``."""
 
 # Windows has no fork.
 if hasattr(os, "register_at_fork"):

@@ -14,10 +14,13 @@ takes them from there.
 """
 
 import logging
+import math
 import secrets
+import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +31,7 @@ from vizd.client.buffer import SendBuffer
 from vizd.client.credentials import Token
 from vizd.client.disk_probe import DiskProbe
 from vizd.client.encode import event_class_of, framed, framed_event
+from vizd.client.fork_lock import holds_fork_lock
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
 from vizd.client.sender import Sender, StreamSettings
@@ -45,6 +49,8 @@ MAX_BUFFERED_EVENTS = 100_000
 """Enough for ten seconds of a very busy node, which is longer than a daemon takes to restart."""
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Bounds the memory if events are unusually large. Otherwise the number of events is reached first."""
+_MAX_OVERTIME_S = 3.0
+"""The thread counts as blocked this long after a timeout: 1 s to end the stream, and 2 s for a busy program."""
 
 _log = logging.getLogger("vizd.client")
 
@@ -126,6 +132,7 @@ class Publisher:
         self._owns_thread = thread is None
         self._outbox = Outbox(buffer, self._thread.call_soon)
         self._sender = Sender(identity, self._outbox, settings, Reconnect(target, backoff), log)
+        self._log = log
         self._disk_probe = DiskProbe(node, self.emit, now_ms)
         self._running: Future[None] | None = None
         """The call of ``Sender.run``; ``None`` before ``start``."""
@@ -178,20 +185,22 @@ class Publisher:
         :param timeout_s: the maximum time to wait, in seconds. If the publisher has stopped, this does not wait.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_flushed`` there.
         """
-        return self._run_on_thread(self.wait_flushed, timeout_s)
+        return bool(self._run_on_thread(self.wait_flushed, timeout_s))
 
     def close(self, timeout_s: float) -> bool:
         """Accept no more events, flush, and end the stream. Return whether the daemon has stored all events.
 
         The result is false after the timeout, and if events were rejected or dropped; ``stats`` has their numbers.
-        Further calls have no effect.
+        Further calls have no effect, unless this one has logged that the thread is blocked, as in a signal handler.
 
         :param timeout_s: the maximum time for the flush, in seconds. Ending the stream can take up to
             ``stream.END_OF_STREAM_TIMEOUT_S`` longer.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_closed`` there.
         """
-        self._end_emitting()
         flushed = self._run_on_thread(self.wait_closed, timeout_s)
+        if flushed is None:
+            return False
+        self._end_emitting()
         if self._owns_thread:
             self._thread.stop()
         return flushed and not self._has_lost_events
@@ -207,11 +216,22 @@ class Publisher:
         self._disk_probe.stop()
         self._outbox.close()
 
-    def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
-        """Block for the result of ``wait``. If the publisher does not run, return whether the outbox is empty."""
-        if self._running is not None and self._thread.runs:
-            return self._thread.submit(wait(timeout_s)).result()
-        return self._outbox.is_empty
+    def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool | None:
+        """Block for the result of ``wait``; ``None`` if the thread is blocked. Without one, return if all is stored."""
+        if self._running is None or not self._thread.runs:
+            return self._outbox.is_empty
+        if not holds_fork_lock():
+            # The interrupted call can also hold another lock that the thread needs, such as that of a log handler.
+            limit_s = math.inf if timeout_s is None else max(0, timeout_s) + _MAX_OVERTIME_S
+            future = self._thread.submit(wait(timeout_s))
+            with suppress(TimeoutError):
+                return future.result(min(limit_s, threading.TIMEOUT_MAX))
+            future.cancel()
+        self._log.error(
+            "can't flush: the publisher's thread is blocked, as by a call that a signal has interrupted. In a signal"
+            " handler, only set a flag, and call flush or close after the handler has returned"
+        )
+        return None
 
     @property
     def _has_lost_events(self) -> bool:

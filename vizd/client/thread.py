@@ -10,15 +10,15 @@ from typing import Any, TypeVar
 
 import grpc.aio
 
-from vizd.client.fork_lock import FORK_LOCK
+from vizd.client.fork_lock import FORK_LOCK, holds_fork_lock
 
 __all__ = ["PublisherThread"]
 
 LINGER_S = 1.0
 """How long the event loop stays open after ``stop`` has returned. gRPC still reports the ends of cancelled calls to it
 then. On a closed loop, that would raise an error in the queue that all gRPC calls of the process share."""
-_MAX_FORK_DELAY_S = 10.0
-"""A fork waits at most this long for a stopped thread. It needs ``LINGER_S``, and then gRPC ends its own threads."""
+_MAX_END_S = 10.0
+"""``stop`` and a fork wait at most this long for a thread. It needs ``LINGER_S``, and then gRPC ends its own ones."""
 
 _T = TypeVar("_T")
 
@@ -34,7 +34,7 @@ def _release_grpc() -> None:
     _has_stopped_since_fork.clear()
     for thread in list(_lingering_threads):
         if thread is not threading.current_thread():
-            thread.join(_MAX_FORK_DELAY_S)
+            thread.join(_MAX_END_S)
         _lingering_threads.discard(thread)
     # The traceback of a cancelled read is in a reference cycle, which keeps the call, and with it gRPC's threads.
     gc.collect()
@@ -89,9 +89,10 @@ class PublisherThread:
             if self._thread is None:
                 self._ended.set()
         # After a fork, the child has no thread to wait for.
-        if self.runs:
+        # While the caller has the lock, the tasks can't end. They keep running, so that a later call can still flush.
+        if self.runs and not holds_fork_lock():
             self.call_soon(self._loop.stop)
-            self._ended.wait()
+            self._ended.wait(_MAX_END_S)
 
     @property
     def runs(self) -> bool:

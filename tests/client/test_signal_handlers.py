@@ -1,0 +1,148 @@
+"""Tests of ``vizd.client.publisher`` in a program whose signal handler interrupts one of its calls."""
+
+import contextlib
+import logging
+import math
+import signal
+import sys
+import threading
+from collections.abc import Callable
+from itertools import count
+from types import FrameType
+from typing import Any
+
+from tests.support.events.protobuf import alive, reading
+from tests.support.grpc.scripted_peer import PATIENCE_S, QUICK, PeerTestCase
+from vizd.client import publisher as publisher_module
+from vizd.client.buffer import SendBuffer
+from vizd.client.publisher import Publisher
+from vizd.client.thread import PublisherThread
+
+REMEDY = "In a signal handler, only set a flag, and call flush or close after the handler has returned"
+
+
+class Lines(logging.Handler):
+    """Keeps the errors of its logger. ``is_needed`` is set when a line is about to take the lock."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.errors: list[str] = []
+        self.logger = logging.Logger("test")
+        self.logger.addHandler(self)
+        self.is_needed = threading.Event()
+
+    def handle(self, record: logging.LogRecord) -> bool:
+        self.is_needed.set()
+        return super().handle(record)
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.levelno >= logging.ERROR:
+            self.errors.append(record.getMessage())
+
+
+class SignalTests(PeerTestCase):
+    def setUp(self) -> None:
+        self.lines = Lines()
+        self._previous_handler = signal.getsignal(signal.SIGUSR1)
+
+    def tearDown(self) -> None:
+        signal.signal(signal.SIGUSR1, self._previous_handler)
+
+    def create(self, target: str, **options: Any) -> Publisher:
+        options = {"timing": QUICK, "log": self.lines.logger} | options
+        publisher = Publisher(target, 1, "node-1", **options)
+        self.addCleanup(publisher.close, 0)
+        return publisher
+
+    def interrupt_emit(self, publisher: Publisher, number: int, handler: Callable[[], object]) -> list[object]:
+        """Emit an event, with a signal while it is added to the buffer. Return the result of the handler in a list."""
+        results = []
+
+        def raise_signal(frame: FrameType, _event: str, _argument: object) -> None:
+            if frame.f_code is SendBuffer.add.__code__:
+                sys.setprofile(None)
+                signal.raise_signal(signal.SIGUSR1)
+
+        signal.signal(signal.SIGUSR1, lambda *_: results.append(handler()))
+        sys.setprofile(raise_signal)
+        publisher.emit(alive(number))
+        return results
+
+    def test_flush_and_close_return_false_without_a_wait_and_a_later_close_loses_nothing(self) -> None:
+        peer = self.converse()
+        publisher = self.create(peer.target)
+        publisher.start()
+        self.assertEqual(self.interrupt_emit(publisher, 1, lambda: publisher.flush(math.inf)), [False])
+        self.assertEqual(self.interrupt_emit(publisher, 2, lambda: publisher.close(math.inf)), [False])
+        self.assertEqual([REMEDY in error for error in self.lines.errors], [True, True])
+        publisher.emit(alive(3))
+        self.assertIs(publisher.close(math.inf), True)
+        self.assertEqual([event.ts_ms for event in peer.stored], [1, 2, 3])
+        self.assertFalse(publisher.connected)
+
+    def test_a_shared_thread_keeps_running_for_a_later_close(self) -> None:
+        thread = PublisherThread()
+        self.addCleanup(thread.stop)
+        publisher = self.create(self.converse().target, thread=thread)
+        publisher.start()
+        self.assertEqual(self.interrupt_emit(publisher, 1, thread.stop), [None])
+        self.assertTrue(publisher.close(PATIENCE_S))
+        self.assertEqual(publisher.stats.events.acked, 1)
+
+    def test_emit_works_in_a_handler(self) -> None:
+        peer = self.converse()
+        publisher = self.create(peer.target)
+        publisher.start()
+        self.interrupt_emit(publisher, 1, lambda: publisher.emit(alive(2)))
+        self.assertTrue(publisher.close(PATIENCE_S))
+        self.assertEqual(sorted(event.ts_ms for event in peer.stored), [1, 2])
+
+    def test_close_gives_up_if_the_thread_needs_the_lock_of_an_interrupted_log_call(self) -> None:
+        peer = self.converse()
+        publisher = self.create(peer.target)
+        publisher.emit(alive(1))
+        shortened = self.patch(publisher_module, "_MAX_OVERTIME_S", 0.1)
+        with self.lines.lock:
+            publisher.start()
+            # The thread logs that it has connected.
+            self.assertTrue(self.lines.is_needed.wait(PATIENCE_S))
+            self.assertEqual([publisher.flush(0), publisher.close(0)], [False, False])
+        shortened.restore()
+        self.assertEqual([REMEDY in error for error in self.lines.errors], [True, True])
+        self.assertTrue(publisher.close(PATIENCE_S))
+        self.assertEqual([event.ts_ms for event in peer.stored], [1])
+
+    def test_all_buffered_events_are_sent_wherever_a_handler_raises_in_emit(self) -> None:
+        for max_buffered_events in (100, 2):
+            peer = self.converse()
+            publisher = self.create(peer.target, max_buffered_events=max_buffered_events)
+            for call_number in count():
+                if not emit_with_interrupt(publisher, call_number):
+                    break
+                # This drops what the interrupted call has not, so that the next one has as many calls.
+                publisher.emit(reading(call_number))
+            publisher.start()
+            self.assertTrue(publisher.flush(PATIENCE_S))
+            publisher.emit(alive(1))
+            self.assertEqual(publisher.close(PATIENCE_S), max_buffered_events == 100)
+            self.assertEqual((peer.stored[-1], self.lines.errors), (alive(1), []))
+            self.assertEqual(publisher.stats.events.waiting, 0)
+
+
+def emit_with_interrupt(publisher: Publisher, call_number: int) -> bool:
+    """Emit an event, and raise as Ctrl-C does at one of its calls. Return whether it has so many calls."""
+    event = reading(call_number)
+    call_numbers = count()
+
+    def interrupt(frame: FrameType, kind: str, _argument: object) -> None:
+        # Python runs a handler when a function begins, and when one in C has returned.
+        is_in_emit = frame.f_code is not emit_with_interrupt.__code__
+        if is_in_emit and kind in ("call", "c_return") and next(call_numbers) == call_number:
+            raise KeyboardInterrupt
+
+    with contextlib.suppress(KeyboardInterrupt):
+        sys.setprofile(interrupt)
+        publisher.emit(event)
+        sys.setprofile(None)
+        return False
+    return True
