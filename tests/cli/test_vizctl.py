@@ -268,6 +268,31 @@ class FollowedRestartTests(VizctlCase):
         self.assertEqual(self.printed(command, 2), ["restart", 5])
         self.assertEqual(self.end(command)[0], 0)
 
+    def test_the_gap_is_between_the_printed_windows(self) -> None:
+        self.store(1)
+        [last_window] = self.daemon.get("/api/history")[1]["batches"]
+        command = self.start("history", "--follow", "--json")
+        self.assertEqual(self.printed(command, 1), [1])
+        self.restart_unnoticed(command, stored=(2, 3))
+        gap = json.loads(self.line(command))["gap"]
+        self.assertEqual(self.printed(command, 2), [2, 3])
+        first_window, _ = self.daemon.get("/api/history")[1]["batches"]
+        self.assertEqual((gap["from_ms"], gap["to_ms"]), (last_window["window_end"], first_window["window_start"]))
+
+    def test_the_gap_ends_before_a_window_that_is_not_stored_yet(self) -> None:
+        self.store(1)
+        command = self.start("history", "--follow", "--json")
+        self.assertEqual(self.printed(command, 1), [1])
+        command.send_signal(signal.SIGSTOP)
+        self.restart("--coalesce-ms=1000")
+        node = self.daemon.publisher()
+        self.addCleanup(node.close)
+        node.send(numbered(2, 1))
+        command.send_signal(signal.SIGCONT)
+        gap = json.loads(self.line(command))["gap"]
+        self.assertEqual(self.printed(command, 1), [2])
+        self.assertEqual(self.daemon.get(f"/api/history?to={gap['to_ms']}")[1]["batches"], [])
+
     def test_it_continues_after_redis_has_lost_the_log(self) -> None:
         redis = RedisServer()
         self.addCleanup(redis.close)
@@ -276,9 +301,12 @@ class FollowedRestartTests(VizctlCase):
         command = self.start("history", "--follow", "--json")
         self.assertEqual(self.printed(command, 1), [1])
         redis.ask("FLUSHALL")
-        self.assertEqual(self.printed(command, 1), ["restart"])
+        gap = json.loads(self.line(command))["gap"]
         self.store(2)
         self.assertEqual(self.printed(command, 1), [2])
+        [window] = self.daemon.get("/api/history")[1]["batches"]
+        self.assertEqual(gap["reason"], "restart")
+        self.assertTrue(gap["from_ms"] < gap["to_ms"] <= window["window_start"], (gap, window))
 
     def test_it_repeats_nothing_of_a_log_that_was_restored_from_a_backup(self) -> None:
         directory = Path(self.mktemp()).absolute()

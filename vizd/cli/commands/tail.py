@@ -13,10 +13,11 @@ from dataclasses import replace
 from http import HTTPStatus
 
 import click
+from msgspec import structs
 
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.last_events import MAX_LAST, LastEvents
-from vizd.cli.lookup import load_node_names, read_state_without_events, resolve_time
+from vizd.cli.lookup import daemon_now_ms, load_node_names, read_state_without_events, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -91,12 +92,13 @@ async def print_stream(
         if position is not None:
             # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
             subscription = replace(subscription, position=position, max_lag_ms=0)
-        await printer.print_messages(options.subscriber(subscription), last_events)
+        gap = await printer.print_messages(options.subscriber(subscription), last_events)
         # Only ``fills_restarts`` gets here. The stream itself would skip what the daemon has stored since its start.
-        while True:
-            position = await _position_after_restart(options, output, printer.reached_ms)
+        while gap is not None:
+            position, gap = await _resume_after_restart(options, output, gap, printer.reached_ms)
+            printer.print_gap(gap)
             subscriber = options.subscriber(replace(subscription, position=position), wait=True)
-            await printer.print_messages(subscriber, last_events)
+            gap = await printer.print_messages(subscriber, last_events)
 
 
 class _StreamPrinter:
@@ -121,23 +123,25 @@ class _StreamPrinter:
             self._names_loaded_at_s = time.monotonic()
             await load_node_names(self._output, self._api)
 
-    async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
-        """Connect, and print the stream. Return only with ``fills_restarts``, after a ``restart`` gap."""
+    async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> Gap | None:
+        """Connect, and print the stream. With ``fills_restarts``, return a ``restart`` gap instead of printing it."""
         async with subscriber as stream:
             async for message in stream:
                 match message:
                     case Batch():
                         await self._print_batch(message, last_events)
+                    case Gap(reason="restart") if self._fills_restarts:
+                        return message
                     case Gap():
-                        self._print_gap(message)
-                        if message.reason == "restart" and self._fills_restarts:
-                            return
+                        self.print_gap(message)
                     case Disconnected():
                         self._output.print_disconnected(message)
                     case Error():
                         raise DaemonError(f"{self._api.address.url}: {message.message}")
+        return None
 
-    def _print_gap(self, gap: Gap) -> None:
+    def print_gap(self, gap: Gap) -> None:
+        """Print a gap with the fields that one of a history has."""
         skips_stored_events = gap.reason in _SKIPPING_REASONS and not self._fills_restarts
         remark = "; vizctl history may have these events" if skips_stored_events else ""
         self._output.print_gap({name: getattr(gap, name) for name in _GAP_FIELDS}, remark)
@@ -172,18 +176,31 @@ async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> N
         output.warn_if_start_is_missing(items[-1], from_ms)
 
 
-async def _position_after_restart(options: CommonOptions, output: Output, from_ms: int) -> str:
-    """Return ``_position_at``. Like the stream, wait for as long as the daemon is not available."""
+async def _resume_after_restart(options: CommonOptions, output: Output, gap: Gap, from_ms: int) -> tuple[str, Gap]:
+    """Return ``_position_at`` and ``_skipped_part``. Like the stream, wait while the daemon is not available."""
     while True:
         await asyncio.sleep(RESTART_DELAY_S)
         try:
             # On an earlier connection, a daemon before 1.5.3 can still answer from the log that it has replaced.
             async with options.api() as api:
-                return await _position_at(api, from_ms)
+                position = await _position_at(api, from_ms)
+                return position, await _skipped_part(api, gap, from_ms)
         except DaemonError as error:
             if not error.retryable and error.status != HTTPStatus.GONE:
                 raise
             output.print_disconnected(Disconnected(reason=str(error), retry_s=RESTART_DELAY_S))
+
+
+async def _skipped_part(api: Api, gap: Gap, from_ms: int) -> Gap:
+    """Return a ``restart`` gap without the windows from ``from_ms`` on, which are printed after it."""
+    now_ms = await daemon_now_ms(api)
+    # If the old log was ahead of the clock, the stream continues with new events, as the daemon's gap says.
+    if from_ms > now_ms:
+        return gap
+    # With an end, the request waits for the windows that have begun and are not stored yet.
+    items = [item async for item in api.history(from_ms=from_ms, to_ms=now_ms, limit=1)]
+    starts_ms = [item["window_start"] for item in items if "events" in item]
+    return structs.replace(gap, from_ms=from_ms or None, to_ms=min(starts_ms, default=now_ms))
 
 
 async def _position_at(api: Api, from_ms: int) -> str:
