@@ -556,6 +556,9 @@ class ErrorTests(VizctlCase):
             (("tail", "--token", "x"), "the nearest known one is --token-file ("),
             (("tail", "--node", "1"), "the nearest known one is --nodes ("),
             (("tail", "--since", "-5m"), "no such option '--since': the known ones are --last, --"),
+            (("export", "-o", "x"), "no such option '-o': the known ones are --"),
+            (("history", "-t", "raft"), "no such option '-t': the known ones are --from, --"),
+            (("state", "-a", "now"), "no such option '-a': the known ones are --at, --"),
         ):
             self.assertIn(hint, self.trouble(*arguments, status=2))
 

@@ -64,6 +64,21 @@ class MistakeTests(SharedCase):
             ],
         )
 
+    def test_a_flag_without_a_value_stays_false_and_the_log_names_the_remedy(self) -> None:
+        daemon = self.start()
+        with daemon.watch("?json&state=false&findings=&paused=false&incidents&incidents=0") as ws:
+            self.assertIsInstance(ws.recv(TIMEOUT_S), bytes)
+        self.assertEqual(daemon.get("/api/incidents?open")[0], 200)
+        remedies = [line.rpartition(": ")[2] for line in lines_with("as false, because it has no value", daemon)]
+        self.assertEqual(remedies, ["use findings=true", "use json=true", "use open=true"])
+
+    def test_a_program_with_the_origin_of_a_websocket_is_told_to_send_none(self) -> None:
+        daemon = self.start()
+        status, body = daemon.get("/ws/events", Origin=f"ws://127.0.0.1:{daemon.http_port}")
+        self.assertEqual(status, 403)
+        self.assertIn("a program should send no Origin header", body["error"]["message"])
+        self.assertEqual(len(lines_with(body["error"]["message"], daemon)), 1)
+
     def test_clients_cannot_flood_the_log_or_hide_a_wrong_filter(self) -> None:
         daemon = self.start()
         with daemon.watch() as ws:

@@ -22,5 +22,8 @@ class NameHintTests(SynchronousTestCase):
         self.assertEqual(name_hint("format", ("from", "to")), "the known ones are from, to")
         self.assertEqual(name_hint("--since", ("--json", "--url")), "the known ones are --json, --url")
 
+    def test_one_letter_is_near_no_name(self) -> None:
+        self.assertEqual(name_hint("-o", ("--to", "--ca")), "the known ones are --to, --ca")
+
     def test_a_word_for_a_range_is_not_near_a_name_with_another_meaning(self) -> None:
         self.assertEqual(name_hint("start", ("state", "json")), "the known ones are state, json")

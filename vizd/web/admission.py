@@ -169,12 +169,12 @@ class Admission:
         try:
             page_origin = parse_origin(origin)
         except ValueError:
-            # Browsers send the origin "null" for files and sandboxed frames.
+            # Browsers send the origin "null" for files and sandboxed frames. Some libraries send ``ws://HOST:PORT``.
             raise Refused(
                 403,
                 "origin",
-                f"Origin {_quote(origin)} is not allowed, such as that of a file or a sandboxed frame:"
-                " serve the page over HTTP, and add its origin to --allowed-origins",
+                f"Origin {_quote(origin)} is not allowed: a program should send no Origin header; for a page in a file"
+                " or a sandboxed frame, serve it over HTTP, and add its origin to --allowed-origins",
             ) from None
 
         host_header = host_header or ""

@@ -19,7 +19,7 @@ from vizd.util.name_hints import name_hint
 from vizd.web.admission import Refused
 from vizd.web.base_endpoint import Endpoint
 from vizd.web.log_text import logged_names
-from vizd.web.query import Query
+from vizd.web.query import Query, flags_without_value
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
 
@@ -56,7 +56,7 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
         return Query(request.args or {}, self.operation.parameters)
 
     def before_get(self, request: Request) -> None:
-        """Log unknown parameters, because the answer does not show that they are ignored."""
+        """Log unknown parameters and flags without a value, because the answer does not show that they are ignored."""
         for name in logged_names(self.query(request).unknown_names):
             known_names = self.operation.query_names
             _logger.warn(
@@ -66,6 +66,9 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
                 client=self.client_of(request).address,
                 hint=name_hint(name, known_names) if known_names else "it has no parameters",
             )
+        for name in flags_without_value(request.uri, self.operation.parameters):
+            text = "{path} takes the parameter {name!r} of {client} as false, because it has no value: use {name}=true"
+            _logger.warn(text, path=self.operation.path, name=name, client=self.client_of(request).address)
 
 
 class PacedEndpoint(ApiEndpoint[_Parts]):

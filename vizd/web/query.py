@@ -27,6 +27,7 @@ __all__ = [
     "Query",
     "choice",
     "flag",
+    "flags_without_value",
     "instant",
     "invalid_value",
     "number",
@@ -108,6 +109,15 @@ def flag(name: str, description: str) -> Parameter[bool]:
         return text in ("true", "1")
 
     return Parameter(name, BOOLEAN | {"default": False}, description, parse)
+
+
+def flags_without_value(target: bytes, declared: Sequence[Parameter[Any]]) -> list[str]:
+    """Return the booleans that a request's target names only as in ``?json`` or ``?json=``. Twisted drops the first."""
+    items = [item.partition("=") for item in re.split("[?&;]", target.decode("latin-1"))]
+    named = {name for name, _, _ in items}
+    with_value = {name for name, _, value in items if value}
+    flags = {parameter.name for parameter in declared if parameter.schema.get("type") == "boolean"}
+    return sorted((flags & named) - with_value)
 
 
 def choice(name: str, values: Sequence[str], description: str) -> Parameter[str | None]:
