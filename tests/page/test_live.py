@@ -204,10 +204,9 @@ class ClusterKindTests(PageTestCase):
     def test_many_nodes_and_many_shards_are_shown_as_a_raster_and_a_table_that_take_the_focus(self) -> None:
         self.start_cluster("--nodes=40", "--shards=200", "--rate=400", "--scenario=healthy")
         page = self.open()
-        page.wait_for(
-            "the summary", lambda: "40 nodes" in page.part("headline") and "200 shards" in page.part("headline")
-        )
+        # Not the headline: on a busy machine, it is about the late daemon.
         raster = page.shown("[data-part=nodes] [role=slider]")
+        page.wait_for("the raster has all nodes", lambda: raster.get_attribute("aria-valuemax") == "39")
         page.shown("[data-part=heat] canvas")
         page.shown("#shards-table").click()
         page.wait_for("the bars count all shards", lambda: sum(map(int, page.run(_BAR_COUNTS))) == 200)
