@@ -95,8 +95,9 @@ CLIENTS = _gauge("clients", "Connected WebSocket clients.", labels=("encoding",)
 CLIENTS_LIMIT = _gauge("clients_limit", "Maximum number of clients (--max-clients).")
 CLIENT_LAG = _gauge(
     "client_lag_seconds",
-    "Lag of clients: the time that the next window of a client has been in the log. `rank` 0.5 is the median of all"
-    " clients, and 1 the slowest client. A paused client has no lag.",
+    "Lag of clients: how long the oldest window that is not sent to a client has been in the log. Messages that wait in"
+    " socket buffers or in the client do not count, so a slow client can have no lag. `rank` 0.5 is the median of all"
+    " clients, and 1 the highest lag. A paused client has no lag.",
     labels=("rank",),
 )
 GAPS = _counter("gaps", "Gaps reported to clients.", labels=("reason",))

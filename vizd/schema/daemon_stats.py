@@ -124,7 +124,7 @@ CLIENT_SCHEMA = object_with(
             " `excluded_nodes` and `excluded_shards`. Empty lists are left out",
         ),
         "paused": with_description(BOOLEAN, "whether the client has paused the stream"),
-        "lag_windows": with_description(COUNT, "windows of the log that the client has not received yet"),
+        "lag_windows": with_description(COUNT, "windows of the log that are not sent to the client yet"),
         "lag_ms": with_description(_SIGNED, "how long the first of these windows has been in the log"),
         "gaps": with_description(_COUNTS_BY_NAME, "gaps sent to the client, by reason"),
         "batches_sent": with_description(COUNT, "batches sent to the client"),
