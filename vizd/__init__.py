@@ -1,7 +1,7 @@
 """norikv-vizd: a live view into a running NoriKV cluster. It has two halves.
 
-The *stream* receives, stores and serves events. The *diagnosis* concludes from them: ``verdicts``, ``storage``,
-``insight``, ``incidents``, ``availability``, ``archive`` and ``notify``. The stream imports nothing of the diagnosis;
+The *stream* receives, stores and serves events. The *diagnosis* concludes from them: ``verdicts``, ``engines``,
+``findings``, ``incidents``, ``availability``, ``archive`` and ``notify``. The stream imports nothing of the diagnosis;
 ``daemon`` connects them. Read the stream in the order in which an event passes it:
 
 - receive: ``ingest.publish``, ``events.decode``, ``ingest.inbox``

@@ -54,8 +54,8 @@ class Connected(_Message, tag="connected", frozen=True, kw_only=True):
     """The first message of a connection."""
 
     version: Annotated[str, "the version of the daemon"]
-    oldest_timestamp_ms: Annotated[Ms | None, "the time of the oldest event in the log; null without any"] = None
-    newest_timestamp_ms: Annotated[Ms | None, "the time of the newest event in the log; null without any"] = None
+    oldest_timestamp_ms: Annotated[Ms | None, "the start of the oldest window with events; null without any"] = None
+    newest_timestamp_ms: Annotated[Ms | None, "the end of the newest window with events; null without any"] = None
     server_time_ms: Annotated[Ms, "the time of the daemon"] = 0
     coalesce_ms: Annotated[int, Format.COALESCE_MS, "the length of a window"] = 50
     position: Annotated[
