@@ -222,8 +222,9 @@ class Vizd(MultiService):
         )
 
     def _request_missing_windows(self, to_ms: int) -> bool:
-        # After the end of a recording, no window follows for which a reader could wait.
-        return not self._has_recording_ended() and self._coalescer.request_missing_windows(to_ms)
+        # After the end of a recording, or the drain of an unshared log, no window follows that a reader could wait for.
+        is_drained = self.status.is_draining and not self._http.running and self._context.shared is None
+        return not (is_drained or self._has_recording_ended()) and self._coalescer.request_missing_windows(to_ms)
 
     def _show_staleness(self) -> None:
         """Tell the clients that the daemon has become stale, or that it stores again."""
@@ -364,6 +365,7 @@ class Vizd(MultiService):
                 await maybeDeferred(service.stopService)
                 # The answers of a replaced daemon continue beside the new one, whose ports must not wait for them.
                 if service is self._http and not self.is_replaced:
+                    self._stream.open_ranges.release_readers()
                     await self._http.wait_for_answers(answers_deadline_s)
 
         try:

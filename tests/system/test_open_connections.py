@@ -66,11 +66,11 @@ class OpenConnectionTests(SharedCase):
         self.assertEqual(read_answer(connection)[0], 200)
         return connection
 
-    def fill_log(self, daemon: Daemon) -> None:
+    def fill_log(self, daemon: Daemon, event_count: int = EVENTS) -> None:
         credentials = self.authority and tls_credentials(ca=self.authority.path)
         node = Publisher(f"127.0.0.1:{daemon.grpc_port}", 1, "one", credentials=credentials)
         node.start()
-        node.emit_all(numbered(0, EVENTS))
+        node.emit_all(numbered(0, event_count))
         self.assertTrue(node.close(TIMEOUT_S))
 
     def begin_history(self, daemon: Daemon) -> tuple[socket.socket, bytes]:
@@ -89,6 +89,10 @@ class OpenConnectionTests(SharedCase):
         answer = Answer(start + read_to_end(connection))
         self.assertEqual((answer.status, answer.is_whole, answer.rest), (200, True, b""))
         self.assertEqual(answer.json["total_events"], EVENTS)
+
+    def replace_log(self, daemon: Daemon) -> None:
+        self.server.ask("FLUSHALL")
+        daemon.wait_until(lambda: sum(bool(re.search(LISTENING, line)) for line in daemon.lines) == 2)
 
     def check_sigterm(self, daemon: Daemon) -> None:
         """An idle client that never reads does not delay the end."""
@@ -119,6 +123,22 @@ class OpenConnectionTests(SharedCase):
         self.assertFalse(daemon.has_said("finish"), daemon.lines)
         self.assertNotIn(b"total_events", start + read_to_end(connection))
 
+    def test_a_range_that_waits_is_answered_without_its_timeout(self) -> None:
+        # With these limits, only the stop can end the wait.
+        prelude = (
+            f"{PATIENT}; import vizd.coalescer, vizd.web.open_ranges"
+            "; vizd.coalescer.MAX_CLIENT_AHEAD_MS = 10**9; vizd.web.open_ranges.STORE_TIMEOUT_S = 600"
+        )
+        daemon = self.start(prelude=prelude)
+        self.fill_log(daemon, event_count=3)
+        to_ms = daemon.get("/api/state")[1]["at"] + 600_000
+        connection = self.dial(daemon)
+        connection.sendall(request("/health") + request(f"/api/history?to={to_ms}"))
+        first_bytes = connection.recv(1_000)
+        self.assertEqual(daemon.end(), 0)
+        health = Answer(first_bytes + read_to_end(connection))
+        self.assertEqual(Answer(health.rest).json["total_events"], 3)
+
     def test_ready_answers_during_the_drain(self) -> None:
         daemon = self.start()
         kept = self.idle_connection(daemon)
@@ -139,9 +159,19 @@ class OpenConnectionTests(SharedCase):
         daemon = self.start(f"--redis-url={self.redis().url}")
         answered, start = self.begin_history(daemon)
         idle = self.idle_connection(daemon)
-        self.server.ask("FLUSHALL")
-        daemon.wait_until(lambda: sum(bool(re.search(LISTENING, line)) for line in daemon.lines) == 2)
+        self.replace_log(daemon)
         self.assertEqual(read_to_end(idle), b"")
         self.assertEqual(daemon.get("/api/history")[1]["total_events"], 0)
         self.check_whole_history(answered, start)
         self.assertFalse(daemon.has_said("finish"), daemon.lines)
+
+    def test_a_late_request_does_not_cut_off_an_answer_that_waits_in_the_kernel(self) -> None:
+        daemon = self.start(f"--redis-url={self.redis().url}", "--log-level=debug")
+        self.fill_log(daemon, event_count=2_000)
+        connection = self.dial(daemon)
+        connection.sendall(request("/api/history"))
+        daemon.wait_for("GET /api/history from .*: 200")
+        self.replace_log(daemon)
+        connection.sendall(request("/api/stats"))
+        answer = Answer(read_to_end(connection))
+        self.assertEqual((answer.json["total_events"], answer.rest), (2_000, b""))

@@ -21,7 +21,10 @@ class TrackedConnection(Protocol):
         """Close the connection without an answer."""
 
     def close_when_sent(self) -> None:
-        """Accept no further request, and close the connection when it has sent what is written."""
+        """End the connection when it has sent what is written."""
+
+    def has_sent_all(self) -> bool:
+        """Return whether ``close_when_sent`` has ended it."""
 
 
 class Connections:
@@ -37,7 +40,7 @@ class Connections:
         # An ordered set: the one that has waited longest is first.
         self._waiting: dict[TrackedConnection, None] = {}
         self._answering: set[TrackedConnection] = set()
-        self._is_closing = False
+        self.is_closing = False
 
     def __len__(self) -> int:
         return len(self._waiting) + len(self._answering)
@@ -68,14 +71,18 @@ class Connections:
         if connection in self._answering:
             self._answering.remove(connection)
             self._waiting[connection] = None
-            if self._is_closing:
+            if self.is_closing:
                 connection.close_when_sent()
 
     def close_all(self) -> None:
-        """Close the waiting connections now, and each other one after its answer."""
-        self._is_closing = True
+        """Set ``is_closing``. Close the waiting connections now, and each other one after its answer."""
+        self.is_closing = True
         for connection in list(self._waiting):
             connection.close_when_sent()
+
+    def have_sent_all(self) -> bool:
+        """Return whether ``close_all`` has ended each connection."""
+        return not self._answering and all(connection.has_sent_all() for connection in self._waiting)
 
     def remove_connection(self, connection: TrackedConnection) -> None:
         """Remove a connection that was closed or became a WebSocket."""

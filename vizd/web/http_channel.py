@@ -12,11 +12,10 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from io import BytesIO
 from itertools import islice
-from typing import Any, Protocol, cast
+from typing import Any, Protocol
 
 from twisted.internet.protocol import connectionDone
 from twisted.logger import Logger, LogPublisher
-from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 from twisted.web.http import HTTPChannel, datetimeToString
 from twisted.web.server import Request
@@ -102,8 +101,8 @@ class SharedLimits(Protocol):
 class _Stage(Enum):
     """The stage of an HTTP connection. One that is kept open alternates between the last two."""
 
-    CLOSING = auto()
-    """It is refused, or its site has stopped. Data that still arrives is ignored."""
+    REFUSED = auto()
+    """It is refused, as at the limit of connections, and is being closed."""
     NEW = auto()
     """No data has arrived yet."""
     BUSY = auto()
@@ -138,12 +137,14 @@ class HttpConnection(HTTPChannel):
         self.transport.abortConnection()
 
     def close_when_sent(self) -> None:
-        """Accept no further request, and close the connection when it has sent what is written."""
-        self._stage = _Stage.CLOSING
-        self.loseConnection()
-        # TLS would wait for the client to confirm the close, but an idle client does not read.
-        if isinstance(self.transport, ProtocolWrapper):
-            cast(Any, self.transport.transport).loseConnection()
+        """Close only the sending half. After a full close, a late request would reset it and cut off the answer."""
+        if self.isSecure():
+            self.loseConnection()  # TLS only announces the close, and waits for the client.
+        self.transport.unregisterProducer()
+        self.transport.loseWriteConnection()
+
+    def has_sent_all(self) -> bool:
+        return bool(self.transport._writeDisconnected)
 
     def release_to_websocket(self) -> None:
         """Stop counting this connection as HTTP, because it is a WebSocket now."""
@@ -151,7 +152,7 @@ class HttpConnection(HTTPChannel):
 
     def dataReceived(self, data: bytes) -> None:
         previous_stage = self._stage
-        if previous_stage is _Stage.CLOSING:
+        if previous_stage is _Stage.REFUSED or self.site.connections.is_closing:
             return
         self._stage = _Stage.BUSY
         if previous_stage is _Stage.NEW and self.site.report_grpc_client(data, self.transport.getPeer()):
@@ -189,7 +190,7 @@ class HttpConnection(HTTPChannel):
         """Send an answer without a body, log ``why``, and close the connection."""
         if self.transport is None:
             return
-        self._stage = _Stage.CLOSING
+        self._stage = _Stage.REFUSED
         self._log_refusal(why)
         headers = {
             **(own_headers or {}),

@@ -64,9 +64,10 @@ class OpenRanges:
     def _on_append(self, _: Window) -> None:
         # Not at once: the tick may append further windows, and the other listeners have yet to process this one.
         if self._ends_ms and self._release is None:
-            self._release = self._reactor.callLater(0, self._release_readers)
+            self._release = self._reactor.callLater(0, self.release_readers)
 
-    def _release_readers(self) -> None:
+    def release_readers(self) -> None:
+        """End the wait of each reader whose range is not open any more."""
         self._release = None
         for completed, to_ms in list(self._ends_ms.items()):
             # A reader that continues can end the wait of another one.

@@ -75,5 +75,5 @@ class HttpService(Service):
     async def wait_for_answers(self, deadline_s: float) -> None:
         """After the stop, wait until all connections have sent their answers, or until this time of the reactor."""
         site: Any = getattr(self.factory, "wrappedFactory", self.factory)
-        while len(site.connections) and self._reactor.seconds() < deadline_s:
+        while not site.connections.have_sent_all() and self._reactor.seconds() < deadline_s:
             await deferLater(self._reactor, delay=0.01)
