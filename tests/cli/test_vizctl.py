@@ -241,9 +241,9 @@ class FollowedRestartTests(VizctlCase):
             publisher.send(numbered(number, 1))
             publisher.wait_stored()
 
-    def restart(self, *options: str) -> None:
+    def restart(self, *options: str, prelude: str = "") -> None:
         self.daemon.end()
-        self.daemon = Daemon("--port", str(self.daemon.http_port), *options)
+        self.daemon = Daemon("--port", str(self.daemon.http_port), *options, prelude=prelude)
         self.addCleanup(self.daemon.kill)
 
     def restart_unnoticed(self, command: RunningCommand, *options: str, stored: tuple[int, ...]) -> None:
@@ -278,6 +278,17 @@ class FollowedRestartTests(VizctlCase):
         self.assertEqual(self.printed(command, 2), [2, 3])
         first_window, _ = self.daemon.get("/api/history")[1]["batches"]
         self.assertEqual((gap["from_ms"], gap["to_ms"]), (last_window["window_end"], first_window["window_start"]))
+
+    def test_it_prints_all_of_a_new_log_if_the_old_one_was_ahead_of_the_clock(self) -> None:
+        self.restart(prelude="import time; real_ns = time.time_ns; time.time_ns = lambda: real_ns() + 3600 * 10**9")
+        self.store(1)
+        command = self.start("history", "--follow", "--json")
+        self.assertEqual(self.printed(command, 1), [1])
+        self.restart_unnoticed(command, stored=(2,))
+        gap = json.loads(self.line(command))["gap"]
+        self.assertEqual(self.printed(command, 1), [2])
+        [window] = self.daemon.get("/api/history")[1]["batches"]
+        self.assertEqual((gap["from_ms"], gap["to_ms"]), (None, window["window_start"]))
 
     def test_the_gap_ends_before_a_window_that_is_not_stored_yet(self) -> None:
         self.store(1)

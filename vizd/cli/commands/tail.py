@@ -13,7 +13,6 @@ from dataclasses import replace
 from http import HTTPStatus
 
 import click
-from msgspec import structs
 
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.last_events import MAX_LAST, LastEvents
@@ -92,13 +91,12 @@ async def print_stream(
         if position is not None:
             # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
             subscription = replace(subscription, position=position, max_lag_ms=0)
-        gap = await printer.print_messages(options.subscriber(subscription), last_events)
+        await printer.print_messages(options.subscriber(subscription), last_events)
         # Only ``fills_restarts`` gets here. The stream itself would skip what the daemon has stored since its start.
-        while gap is not None:
-            position, gap = await _resume_after_restart(options, output, gap, printer.reached_ms)
-            printer.print_gap(gap)
+        while True:
+            position = await _position_after_restart(options, output, printer.reached_ms)
             subscriber = options.subscriber(replace(subscription, position=position), wait=True)
-            gap = await printer.print_messages(subscriber, last_events)
+            await printer.print_messages(subscriber, last_events)
 
 
 class _StreamPrinter:
@@ -123,25 +121,23 @@ class _StreamPrinter:
             self._names_loaded_at_s = time.monotonic()
             await load_node_names(self._output, self._api)
 
-    async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> Gap | None:
-        """Connect, and print the stream. With ``fills_restarts``, return a ``restart`` gap instead of printing it."""
+    async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
+        """Connect, and print the stream. Return only with ``fills_restarts``, at a ``restart`` gap, unprinted."""
         async with subscriber as stream:
             async for message in stream:
                 match message:
                     case Batch():
                         await self._print_batch(message, last_events)
                     case Gap(reason="restart") if self._fills_restarts:
-                        return message
+                        return
                     case Gap():
-                        self.print_gap(message)
+                        self._print_gap(message)
                     case Disconnected():
                         self._output.print_disconnected(message)
                     case Error():
                         raise DaemonError(f"{self._api.address.url}: {message.message}")
-        return None
 
-    def print_gap(self, gap: Gap) -> None:
-        """Print a gap with the fields that one of a history has."""
+    def _print_gap(self, gap: Gap) -> None:
         skips_stored_events = gap.reason in _SKIPPING_REASONS and not self._fills_restarts
         remark = "; vizctl history may have these events" if skips_stored_events else ""
         self._output.print_gap({name: getattr(gap, name) for name in _GAP_FIELDS}, remark)
@@ -176,31 +172,32 @@ async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> N
         output.warn_if_start_is_missing(items[-1], from_ms)
 
 
-async def _resume_after_restart(options: CommonOptions, output: Output, gap: Gap, from_ms: int) -> tuple[str, Gap]:
-    """Return ``_position_at`` and ``_skipped_part``. Like the stream, wait while the daemon is not available."""
+async def _position_after_restart(options: CommonOptions, output: Output, from_ms: int) -> str:
+    """Call ``_print_restart_gap``. Like the stream, wait for as long as the daemon is not available."""
     while True:
         await asyncio.sleep(RESTART_DELAY_S)
         try:
             # On an earlier connection, a daemon before 1.5.3 can still answer from the log that it has replaced.
             async with options.api() as api:
-                position = await _position_at(api, from_ms)
-                return position, await _skipped_part(api, gap, from_ms)
+                return await _print_restart_gap(output, api, from_ms)
         except DaemonError as error:
             if not error.retryable and error.status != HTTPStatus.GONE:
                 raise
             output.print_disconnected(Disconnected(reason=str(error), retry_s=RESTART_DELAY_S))
 
 
-async def _skipped_part(api: Api, gap: Gap, from_ms: int) -> Gap:
-    """Return a ``restart`` gap without the windows from ``from_ms`` on, which are printed after it."""
+async def _print_restart_gap(output: Output, api: Api, from_ms: int) -> str:
+    """Print the gap from ``from_ms`` to the next window of the new log, and return the position before that window."""
     now_ms = await daemon_now_ms(api)
-    # If the old log was ahead of the clock, the stream continues with new events, as the daemon's gap says.
     if from_ms > now_ms:
-        return gap
+        from_ms = 0  # The old log was ahead of the clock, so all of this one is new.
+    position = await _position_at(api, from_ms)
     # With an end, the request waits for the windows that have begun and are not stored yet.
     items = [item async for item in api.history(from_ms=from_ms, to_ms=now_ms, limit=1)]
     starts_ms = [item["window_start"] for item in items if "events" in item]
-    return structs.replace(gap, from_ms=from_ms or None, to_ms=min(starts_ms, default=now_ms))
+    to_ms = min(starts_ms, default=now_ms)
+    output.print_gap({"from_ms": from_ms or None, "to_ms": to_ms, "windows": None, "events": None, "reason": "restart"})
+    return position
 
 
 async def _position_at(api: Api, from_ms: int) -> str:
