@@ -101,7 +101,7 @@ class SignalTests(PeerTestCase):
         peer = self.converse()
         publisher = self.create(peer.target)
         publisher.emit(alive(1))
-        shortened = self.patch(publisher_module, "_MAX_OVERTIME_S", 0.1)
+        shortened = self.patch(publisher_module, "_OVERTIME_S", 0.1)
         with self.lines.lock:
             publisher.start()
             # The thread logs that it has connected.

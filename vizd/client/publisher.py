@@ -14,7 +14,6 @@ takes them from there.
 """
 
 import logging
-import math
 import secrets
 import threading
 import time
@@ -49,8 +48,8 @@ MAX_BUFFERED_EVENTS = 100_000
 """Enough for ten seconds of a very busy node, which is longer than a daemon takes to restart."""
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Bounds the memory if events are unusually large. Otherwise the number of events is reached first."""
-_MAX_OVERTIME_S = 3.0
-"""The thread counts as blocked this long after a timeout: 1 s to end the stream, and 2 s for a busy program."""
+_OVERTIME_S = 1.5
+"""Enough to end a stream after a timeout. The thread gets it twice, because a pause of the process can use up one."""
 
 _log = logging.getLogger("vizd.client")
 
@@ -222,10 +221,11 @@ class Publisher:
             return self._outbox.is_empty
         if not holds_fork_lock():
             # The interrupted call can also hold another lock that the thread needs, such as that of a log handler.
-            limit_s = math.inf if timeout_s is None else max(0, timeout_s) + _MAX_OVERTIME_S
+            first_wait_s = threading.TIMEOUT_MAX if timeout_s is None else max(0, timeout_s) + _OVERTIME_S
             future = self._thread.submit(wait(timeout_s))
-            with suppress(TimeoutError):
-                return future.result(min(limit_s, threading.TIMEOUT_MAX))
+            for wait_s in (first_wait_s, _OVERTIME_S):
+                with suppress(TimeoutError):
+                    return future.result(min(wait_s, threading.TIMEOUT_MAX))
             future.cancel()
         self._log.error(
             "can't flush: the publisher's thread is blocked, as by a call that a signal has interrupted. In a signal"
