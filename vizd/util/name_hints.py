@@ -20,12 +20,9 @@ def name_hint(unknown_name: str, known_names: Collection[str]) -> str:
     """
     word = unknown_name.lstrip("-").lower()
     names_by_word = {name.lstrip("-"): name for name in known_names}
-    if word in _MEANINGS:
-        # Similar letters would mislead here: ``start`` does not mean ``state``.
-        matches = [meaning for meaning in _MEANINGS[word] if meaning in names_by_word]
-    elif len(word) == 1:
-        # One letter is similar to each name of two letters that has it: ``-o`` does not mean ``--to``.
-        matches = []
+    if word in _MEANINGS or len(word) == 1:
+        # Similar letters would mislead here: ``start`` does not mean ``state``, and ``-o`` does not mean ``--to``.
+        matches = [meaning for meaning in _MEANINGS.get(word, ()) if meaning in names_by_word]
     else:
         matches = get_close_matches(word, names_by_word, n=1, cutoff=_MIN_SIMILARITY)
     if matches:
