@@ -230,6 +230,11 @@ class OutputTests(VizctlCase):
             self.assertEqual(self.end(process), (0, ""))
 
 
+def shifted_clock(seconds: int) -> str:
+    """Return the prelude of a daemon whose clock is ahead by this time."""
+    return f"import time; real_ns = time.time_ns; time.time_ns = lambda: real_ns() + {seconds} * 10**9"
+
+
 class FollowedRestartTests(VizctlCase):
     """``history --follow`` connects to a restarted daemon only after the nodes have sent it their buffered events."""
 
@@ -280,7 +285,7 @@ class FollowedRestartTests(VizctlCase):
         self.assertEqual((gap["from_ms"], gap["to_ms"]), (last_window["window_end"], first_window["window_start"]))
 
     def test_it_prints_all_of_a_new_log_if_the_old_one_was_ahead_of_the_clock(self) -> None:
-        self.restart(prelude="import time; real_ns = time.time_ns; time.time_ns = lambda: real_ns() + 3600 * 10**9")
+        self.restart(prelude=shifted_clock(3_600))
         self.store(1)
         command = self.start("history", "--follow", "--json")
         self.assertEqual(self.printed(command, 1), [1])
@@ -289,6 +294,17 @@ class FollowedRestartTests(VizctlCase):
         self.assertEqual(self.printed(command, 1), [2])
         [window] = self.daemon.get("/api/history")[1]["batches"]
         self.assertEqual((gap["from_ms"], gap["to_ms"]), (None, window["window_start"]))
+
+    def test_it_does_not_repeat_a_backup_if_the_old_log_was_ahead_of_the_clock(self) -> None:
+        backup = f"--data-dir={Path(self.mktemp()).absolute()}"
+        self.restart(backup, prelude=shifted_clock(-60))
+        self.store(1)
+        self.restart(prelude=shifted_clock(3_600))
+        self.store(2)
+        command = self.start("history", "--follow", "--json")
+        self.assertEqual(self.printed(command, 1), [2])
+        self.restart_unnoticed(command, backup, stored=(3,))
+        self.assertEqual(self.printed(command, 2), ["restart", 3])
 
     def test_the_gap_ends_before_a_window_that_is_not_stored_yet(self) -> None:
         self.store(1)

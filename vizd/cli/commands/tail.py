@@ -189,14 +189,17 @@ async def _position_after_restart(options: CommonOptions, output: Output, from_m
 async def _print_restart_gap(output: Output, api: Api, from_ms: int) -> str:
     """Print the gap from ``from_ms`` to the next window of the new log, and return the position before that window."""
     now_ms = await daemon_now_ms(api)
+    gap_from_ms = from_ms if 0 < from_ms <= now_ms else None
     if from_ms > now_ms:
-        from_ms = 0  # The old log was ahead of the clock, so all of this one is new.
+        # The old log was ahead of the clock. Continue at the daemon's start, less 1 s for the window that was open.
+        stats = await api.stats()
+        from_ms = now_ms - stats["uptime_ms"] - 1_000
     position = await _position_at(api, from_ms)
     # With an end, the request waits for the windows that have begun and are not stored yet.
     items = [item async for item in api.history(from_ms=from_ms, to_ms=now_ms, limit=1)]
     starts_ms = [item["window_start"] for item in items if "events" in item]
     to_ms = min(starts_ms, default=now_ms)
-    output.print_gap({"from_ms": from_ms or None, "to_ms": to_ms, "windows": None, "events": None, "reason": "restart"})
+    output.print_gap({"from_ms": gap_from_ms, "to_ms": to_ms, "windows": None, "events": None, "reason": "restart"})
     return position
 
 
