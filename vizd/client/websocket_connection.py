@@ -26,8 +26,7 @@ __all__ = [
 MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 """The largest message that a client accepts. The daemon's batches have at most a few MiB."""
 MAX_WAITING_MESSAGES = 16
-"""If this many messages wait in the client, it stops reading. Further ones fill the buffers of both sockets, which can
-take minutes. Only then does the daemon hold messages back, and see a lag."""
+"""At this many waiting messages, the client stops reading. The daemon sees a lag only when the sockets are full too."""
 CLOSE_WITHIN_S = 2.0
 """How long a client waits for the answer to its close frame, so that a dead daemon does not block ``close``."""
 

@@ -114,10 +114,9 @@ def flag(name: str, description: str) -> Parameter[bool]:
 def flags_without_value(target: bytes, declared: Sequence[Parameter[Any]]) -> list[str]:
     """Return the booleans that a request's target names only as in ``?json`` or ``?json=``. Twisted drops the first."""
     items = [item.partition("=") for item in re.split("[?&;]", target.decode("latin-1"))]
-    named = {name for name, _, _ in items}
-    with_value = {name for name, _, value in items if value}
+    without_value = {name for name, _, _ in items} - {name for name, _, value in items if value}
     flags = {parameter.name for parameter in declared if parameter.schema.get("type") == "boolean"}
-    return sorted((flags & named) - with_value)
+    return sorted(flags & without_value)
 
 
 def choice(name: str, values: Sequence[str], description: str) -> Parameter[str | None]:
