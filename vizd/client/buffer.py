@@ -175,15 +175,16 @@ class SendBuffer:
         The dropped event can be ``event`` itself. An event that alone exceeds a limit is always dropped.
         """
         # This runs for each event, so the usual case calls no other method.
-        if len(event) > self._max_event_bytes:
+        size = len(event)
+        if size > self._max_event_bytes:
             self.refuse(event_class)
             return
         entries = self._waiting[event_class]
-        self._buffered_bytes += len(event)
         # A signal handler can raise at each call, as at Ctrl-C. So there is none between these changes.
         self.emitted += 1
         self.waiting += 1
         self._buffered_events += 1
+        self._buffered_bytes += size
         entries.append((self.emitted, event))
         while self._buffered_events > self._max_events or self._buffered_bytes > self._max_bytes:
             self._drop_one()

@@ -88,8 +88,7 @@ class PublisherThread:
         with FORK_LOCK:
             if self._thread is None:
                 self._ended.set()
-        # After a fork, the child has no thread to wait for.
-        # While the caller has the lock, the tasks can't end. They keep running, so that a later call can still flush.
+        # The child of a fork has no thread. While the caller has the lock, no task can end: they stay, to flush later.
         if self.runs and not holds_fork_lock():
             self.call_soon(self._loop.stop)
             self._ended.wait(_MAX_END_S)
