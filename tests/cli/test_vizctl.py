@@ -446,10 +446,14 @@ class RareAnswerTests(VizctlCase):
     def test_history_with_follow_waits_for_a_daemon_that_fails_again_after_a_restart(self) -> None:
         restart = {"type": "gap", "from_ms": None, "to_ms": 2_000, "windows": None, "events": None, "reason": "restart"}
         stats: list[Any] = [{"oldest_event_ms": 500}, 502, {"oldest_event_ms": 500}]
-        states = [STATE, STATE | {"position": "new"}]
-        daemon = ScriptedDaemon(self, [BATCH, restart], [BATCH, ERROR], stats=stats, state=states)
+        states = [STATE, STATE | {"at": 2_000, "position": "new"}]
+        window = WINDOW | {"window_start": 1_500, "window_end": 1_550}
+        history = [[window, {"total_events": 1, "next_from": None}]]
+        resumed = [BATCH | {"data": window}, ERROR]
+        daemon = ScriptedDaemon(self, [BATCH, restart], resumed, stats=stats, state=states, history=history)
         lines, messages = self.run_with(daemon, "history", "--follow", status=1)
-        self.assertEqual(lines, [EVENT_LINE, RESTART_LINE, EVENT_LINE])
+        span = "from 1970-01-01T00:00:01.050Z to 1970-01-01T00:00:01.500Z"
+        self.assertEqual(lines, [EVENT_LINE, f"-- missing {span}: unknown number of events (restart)", EVENT_LINE])
         self.assertRegex(messages[0], "status 502.*reconnecting")
         self.assertRegex(" ".join(daemon.targets), "=here.*at=1050.*/ws/events.*=new")
 
