@@ -9,7 +9,7 @@ from twisted.web.http import parse_qs
 from tests.support.search import given
 from vizd.stream.filter import Filter
 from vizd.web.endpoints.history import HistoryEndpoint
-from vizd.web.query import AT, InvalidParameter, Query
+from vizd.web.query import AT, InvalidParameter, Query, flags_without_value
 from vizd.web.websocket.endpoint import EventsEndpoint
 
 DECLARED = {each.name: each for endpoint in (HistoryEndpoint, EventsEndpoint) for each in endpoint.operation.parameters}
@@ -23,6 +23,12 @@ def query(text: str) -> Query:
 def read(parameters: Query, name: str) -> Any:
     """Return the value of a parameter, or the filter of which it is a part."""
     return parameters.filter() if name in ("types", "nodes", "shards") else parameters[DECLARED[name]]
+
+
+class FlagsWithoutValueTests(SynchronousTestCase):
+    def test_a_question_mark_in_a_value_starts_no_parameter(self) -> None:
+        target = b"/ws/events?paused&next=/page?json"
+        self.assertEqual(flags_without_value(target, list(DECLARED.values())), ["paused"])
 
 
 class QueryTests(SynchronousTestCase):

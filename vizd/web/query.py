@@ -113,10 +113,10 @@ def flag(name: str, description: str) -> Parameter[bool]:
 
 def flags_without_value(target: bytes, declared: Sequence[Parameter[Any]]) -> list[str]:
     """Return the booleans that a request's target names only as in ``?json`` or ``?json=``. Twisted drops the first."""
-    items = [item.partition("=") for item in re.split("[?&;]", target.decode("latin-1"))]
+    _, _, query_text = target.decode("latin-1").partition("?")
+    items = [item.partition("=") for item in re.split("[&;]", query_text)]
     without_value = {name for name, _, _ in items} - {name for name, _, value in items if value}
-    flags = {parameter.name for parameter in declared if parameter.schema.get("type") == "boolean"}
-    return sorted(flags & without_value)
+    return sorted(each.name for each in declared if each.name in without_value and each.schema.get("type") == "boolean")
 
 
 def choice(name: str, values: Sequence[str], description: str) -> Parameter[str | None]:
