@@ -216,7 +216,7 @@ class Publisher:
         self._outbox.close()
 
     def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool | None:
-        """Block for the result of ``wait``; ``None`` if the thread is blocked. Without one, return if all is stored."""
+        """Return the result of ``wait``; ``None`` if the thread is blocked; ``Outbox.is_empty`` if it does not run."""
         if self._running is None or not self._thread.runs:
             return self._outbox.is_empty
         if not holds_fork_lock():

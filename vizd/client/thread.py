@@ -18,7 +18,7 @@ LINGER_S = 1.0
 """How long the event loop stays open after ``stop`` has returned. gRPC still reports the ends of cancelled calls to it
 then. On a closed loop, that would raise an error in the queue that all gRPC calls of the process share."""
 _MAX_END_S = 10.0
-"""``stop`` and a fork wait at most this long for a thread. It needs ``LINGER_S``, and then gRPC ends its own ones."""
+"""The longest wait of ``stop``, and of a fork. A thread needs ``LINGER_S``, and then gRPC ends its own threads."""
 
 _T = TypeVar("_T")
 
@@ -88,7 +88,7 @@ class PublisherThread:
         with FORK_LOCK:
             if self._thread is None:
                 self._ended.set()
-        # The child of a fork has no thread. While the caller has the lock, no task can end: they stay, to flush later.
+        # The child of a fork has no thread. A caller that holds the lock blocks the tasks, so they are left running.
         if self.runs and not holds_fork_lock():
             self.call_soon(self._loop.stop)
             self._ended.wait(_MAX_END_S)

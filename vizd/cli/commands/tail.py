@@ -122,7 +122,7 @@ class _StreamPrinter:
             await load_node_names(self._output, self._api)
 
     async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
-        """Connect, and print the stream. Return only with ``fills_restarts``, at a ``restart`` gap, unprinted."""
+        """Connect, and print the stream. With ``fills_restarts``, return at a ``restart`` gap without printing it."""
         async with subscriber as stream:
             async for message in stream:
                 match message:
@@ -173,7 +173,7 @@ async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> N
 
 
 async def _position_after_restart(options: CommonOptions, output: Output, from_ms: int) -> str:
-    """Call ``_print_restart_gap``. Like the stream, wait for as long as the daemon is not available."""
+    """Print the gap, and return the position after it. Like the stream, wait while the daemon is not available."""
     while True:
         await asyncio.sleep(RESTART_DELAY_S)
         try:
