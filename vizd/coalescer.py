@@ -6,7 +6,7 @@ Ticks are due on a fixed grid, at the multiples of ``--coalesce-ms``. The loop r
 and after it has slept because no node was sending. Health checks and metrics ask whether ticks are late or fail.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from math import ceil
 from typing import NamedTuple
@@ -32,6 +32,8 @@ TICKS_BEFORE_SLEEP = 4
 """Ticks without messages before the loop sleeps. To wake it costs more than a few ticks."""
 ROUNDING_S = 1e-9
 """Rounding errors can make a tick early by this much. It must not count as the end of the previous window."""
+
+_Messages = Sequence[ReceivedMessage]
 
 
 class _FailedTick(NamedTuple):
@@ -147,6 +149,7 @@ class Coalescer(Service):
         can_append: Callable[[], bool],
         call_from_thread: Callable[[Callable[[], object]], object] | None,
         cpu_times: Callable[[], CpuTimes],
+        divide_tick: Callable[[_Messages], Iterable[_Messages]] = lambda messages: [messages],
     ) -> None:
         """
         :param builder: makes windows of the messages, and appends them to the log.
@@ -156,6 +159,7 @@ class Coalescer(Service):
         :param call_from_thread: calls a function in the reactor's thread, from any thread; ``None``: the loop never
             sleeps.
         :param cpu_times: measures what the daemon has used, for the allowance.
+        :param divide_tick: returns what to append for the messages of a tick, in groups that must not share a window.
         """
         self._inbox = inbox
         self._builder = builder
@@ -165,6 +169,7 @@ class Coalescer(Service):
         self._can_append = can_append
         self._call_from_thread = call_from_thread
         self._cpu_times = cpu_times
+        self._divide_tick = divide_tick
         self._allowance = Allowance(coalesce_ms)
         self._loop = _TickLoop(self._run_iteration, coalesce_ms / 1000, reactor, monotonic)
         self._empty_ticks = 0
@@ -274,9 +279,10 @@ class Coalescer(Service):
             self._empty_ticks = 0
         else:
             self._empty_ticks += 1
-        self._build_window(messages)
+        for group in self._divide_tick(messages):
+            self._build_window(group)
 
-    def _build_window(self, messages: Sequence[ReceivedMessage]) -> None:
+    def _build_window(self, messages: _Messages) -> None:
         self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
 
     def _report_failure(self, why: Exception) -> None:

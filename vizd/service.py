@@ -26,6 +26,7 @@ from vizd.daemon.notifications import create_heartbeat, create_notifier
 from vizd.daemon.parts import create_parts
 from vizd.daemon.ports import create_http, create_ingest, left_by_nodes, log_addresses, own_grpc_target
 from vizd.daemon.process_end import STOP_LIMIT_S
+from vizd.daemon.simulation_guard import SimulationGuard
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.daemon.updates import ClusterUpdates
 from vizd.diagnosis.archive.directory import Directory
@@ -142,7 +143,7 @@ class Vizd(MultiService):
         log = self._storage.log
         folds = self._storage.folds
         self._demo = _create_demo(context)
-        self._coalescer = _create_coalescer(context, log, self._cpu_times, lambda: self._staleness.holds_log)
+        self._coalescer = _create_coalescer(context, log, folds, self._cpu_times, lambda: self._staleness.holds_log)
         self._staleness: StalenessMonitor = StalenessMonitor(
             log, self._coalescer, reactor, monotonic, context.wall_ms, self._has_recording_ended
         )
@@ -436,9 +437,11 @@ def _create_log(context: Context) -> LogService:
 
 
 def _create_coalescer(
-    context: Context, log: ILog, cpu_times: Callable[[], CpuTimes], is_held: Callable[[], bool]
+    context: Context, log: ILog, folds: Folds, cpu_times: Callable[[], CpuTimes], is_held: Callable[[], bool]
 ) -> Coalescer:
     builder = WindowBuilder(log, context.wall_ms(), int(context.monotonic() * 1000), suspended_ms)
+    simulation_guard = SimulationGuard(folds)
+    log.listen(simulation_guard.process_window)
     return Coalescer(
         inbox=context.inbox,
         builder=builder,
@@ -449,6 +452,7 @@ def _create_coalescer(
         can_append=lambda: log.can_append and not is_held(),
         call_from_thread=context.reactor.callFromThread,
         cpu_times=cpu_times,
+        divide_tick=simulation_guard.divide_tick,
     )
 
 

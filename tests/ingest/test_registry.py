@@ -9,6 +9,8 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.search import examples, given
 from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.events.simulations import simulated_incarnation
+from vizd.events.watchers import STAND_IN
 from vizd.ingest import registry as registry_module
 from vizd.ingest.errors import CallError
 from vizd.ingest.registry import MAX_NAME_BYTES, MAX_SEQ, KnownPublisher, MessageAccount, Registry, Stream
@@ -635,3 +637,31 @@ class AnyNode(TestCase):
             self.assertEqual(taken, sorted(set(taken)))
             self.assertLessEqual(max(known.accounted_through, known.received_through), MAX_SEQ)
             self.assertLessEqual(known.lost, 2 * MAX_SEQ)
+
+
+class SimulatedNodeTests(RegistryTests):
+    simulated = replace(ONE, incarnation=simulated_incarnation(1, is_forced=False))
+
+    def test_it_does_not_replace_a_real_node(self) -> None:
+        stream = self.connect()
+        self.assertFault("FAILED_PRECONDITION", "the real node 'one'", self.connect, self.simulated)
+        self.assertIs(self.registry.streams[1], stream)
+
+    def test_a_real_node_and_a_stand_in_replace_it_under_any_name(self) -> None:
+        for real in (PublisherId(1, "db", 7), PublisherId(1, "db", STAND_IN)):
+            self.setUp()
+            self.connect(self.simulated)
+            self.connect(real)
+            self.assertEqual(self.ended[self.simulated].codes, ["ABORTED"])
+
+    def test_a_real_node_returns_after_it_and_is_fenced_by_its_own_next_process(self) -> None:
+        self.registry.disconnect(self.connect())
+        self.connect(self.simulated)
+        self.connect()
+        self.connect(replace(ONE, incarnation=0xB))
+        self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
+
+    def test_a_forced_one_replaces_a_real_node_for_good(self) -> None:
+        self.connect()
+        self.connect(replace(ONE, incarnation=simulated_incarnation(1, is_forced=True)))
+        self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)

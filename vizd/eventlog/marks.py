@@ -1,6 +1,7 @@
 """The marks of a window, which say what happened to the streams of the publishers, and who these publishers are.
 
-A mark also stores the request of an operator to forget a node, or to start or end a silence.
+A mark also stores the request of an operator to forget a node, or to start or end a silence; and the request of a
+daemon to forget a simulation.
 """
 
 from bisect import bisect_left
@@ -10,6 +11,7 @@ from dataclasses import dataclass
 import msgspec
 from msgspec.structs import replace
 
+from vizd.events.simulations import SIMULATION_END, gives_way, is_simulated
 from vizd.events.watchers import WATCHER, is_stand_in, is_watcher
 
 __all__ = [
@@ -22,6 +24,8 @@ __all__ = [
     "SilenceRequest",
     "limit_marks",
     "marks_of_kept_events",
+    "requests_simulation_end",
+    "simulation_end_mark",
 ]
 
 _MAX_NUMBER = 2**64 - 1
@@ -35,7 +39,7 @@ SILENT = "silent"
 INTERRUPTED = "interrupted"
 """The daemon ended the stream, stopped or died."""
 FORGOTTEN = "forgotten"
-"""An operator has removed the node from the cluster."""
+"""An operator has removed the node from the cluster, or a daemon has removed a simulation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,9 +60,18 @@ class PublisherId:
         """Whether this is a watcher, which asks unmodified nodes and publishes in its own name or in theirs."""
         return is_watcher(self.incarnation) or is_stand_in(self.incarnation)
 
+    @property
+    def is_real_node(self) -> bool:
+        """Whether this is a node or its stand-in: neither a simulated node, nor a watcher's own stream."""
+        return not is_simulated(self.incarnation) and not is_watcher(self.incarnation)
+
+    def gives_way_to(self, other: "PublisherId") -> bool:
+        """Return whether this is a simulated node that has to leave its number to the other publisher."""
+        return gives_way(self.incarnation) and other.is_real_node
+
     def fences(self, earlier: "PublisherId") -> bool:
         """Return whether this process replaces an earlier one for good. A watcher never locks out a node."""
-        if self == earlier:
+        if self == earlier or self.gives_way_to(earlier):
             return False
         return earlier.is_of_watcher or not self.is_of_watcher
 
@@ -146,6 +159,25 @@ class PublisherMark(msgspec.Struct, frozen=True):
     def is_of_node(self) -> bool:
         """Whether the publisher is a node of the cluster, and not a watcher's own stream."""
         return not is_watcher(self.publisher.incarnation)
+
+    @property
+    def forgets_node(self) -> bool:
+        """Whether the mark is an operator's request to forget its node."""
+        return self.end == FORGOTTEN and self.publisher.incarnation != SIMULATION_END
+
+
+def simulation_end_mark(node: int) -> PublisherMark:
+    """Return a mark for the request to forget a simulation. The request is a window with one for each member.
+
+    Versions up to 1.5.4 take the mark for an operator's request, so they forget the node, too.
+    """
+    placeholder = PublisherId(node, name="", incarnation=SIMULATION_END)
+    return PublisherMark(placeholder, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN)
+
+
+def requests_simulation_end(marks: Sequence[PublisherMark]) -> bool:
+    """Return whether the window with these marks is a request to forget a simulation."""
+    return bool(marks) and marks[0].end == FORGOTTEN and marks[0].publisher.incarnation == SIMULATION_END
 
 
 def marks_of_kept_events(marks: Sequence[PublisherMark], indexes: Sequence[int]) -> list[PublisherMark]:

@@ -7,12 +7,12 @@ its log and requests the state, the publishers restate it, as those of real node
 
 import asyncio
 import logging
+import secrets
 import time
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
-from functools import partial
 from itertools import groupby, repeat
 from operator import itemgetter
 from typing import Any, NamedTuple
@@ -24,6 +24,8 @@ from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
 from vizd.events.from_json import event_from_json
+from vizd.events.simulations import simulated_incarnation
+from vizd.events.watchers import FREE_BITS
 from vizd.incident_file.reader import IncidentReader, is_of_watcher
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -198,6 +200,7 @@ class Replay:
         *,
         speed: float | None = 1.0,
         shift: bool = True,
+        is_forced: bool = False,
         token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
         tls_name: str | None = None,
@@ -208,6 +211,7 @@ class Replay:
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param speed: a multiple of real time; ``None``: as fast as the daemon accepts the events.
         :param shift: whether to move the times of the events so that the incident starts now.
+        :param is_forced: the nodes replace real ones with their numbers and names. Otherwise they give way to these.
         :param token: is passed to each ``Publisher``, as are ``credentials`` and ``tls_name``.
         :param progress: called in another thread, with the end of the next window.
         :param on_stored: called in another thread after the last event, before the streams are closed.
@@ -218,17 +222,22 @@ class Replay:
         self._progress = progress
         self._on_stored = on_stored
         self._thread = PublisherThread("vizd-replay")
-        create_publisher = partial(
-            Publisher,
-            target,
-            node_version=NODE_VERSION,
-            thread=self._thread,
-            token=token,
-            credentials=credentials,
-            tls_name=tls_name,
-            timing=_TIMING,
-            log=_log,
-        )
+
+        def create_publisher(node: int, name: str) -> Publisher:
+            return Publisher(
+                target,
+                node,
+                name,
+                node_version=NODE_VERSION,
+                incarnation=simulated_incarnation(secrets.randbits(FREE_BITS), is_forced=is_forced),
+                thread=self._thread,
+                token=token,
+                credentials=credentials,
+                tls_name=tls_name,
+                timing=_TIMING,
+                log=_log,
+            )
+
         self._streams = _Streams(target, create_publisher)
         self.result = ReplayResult()
 

@@ -66,11 +66,18 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None
     """Check that a publisher may replace the one that is connected with its node number.
 
     A node replaces its earlier process, and a watcher that has published for it. A watcher replaces only its own
-    earlier stream.
+    earlier stream. A simulated node gives way to a real one, unless it is forced.
 
+    :raises CallError: the publisher is a simulated node that has to give way.
     :raises IdentityTaken: the number is connected under another name.
     :raises WatcherHasToWait: the publisher is another watcher.
     """
+    if connected.gives_way_to(publisher):
+        return
+    if publisher.gives_way_to(connected):
+        # Not ``IdentityTaken``, whose mark would open a finding about the real node.
+        details = f"node {publisher.node} is connected as the real node {connected.name!r}: simulate on another daemon"
+        raise CallError("FAILED_PRECONDITION", details)
     if publisher.is_of_watcher and publisher != connected:
         details = f"{connected.name!r} is connected: a watcher has to wait until it has ended"
         raise WatcherHasToWait("ALREADY_EXISTS", details)
@@ -194,7 +201,7 @@ class _KnownPublishers:
         self._latest_by_identity: dict[tuple[int, str], KnownPublisher] = {}
 
     def latest(self, node: int, name: str) -> KnownPublisher | None:
-        """Return the incarnation with this number and name that was added last."""
+        """Return the incarnation with this number and name that has connected last."""
         return self._latest_by_identity.get((node, name))
 
     def add(self, known: KnownPublisher, streams: Iterable[Stream]) -> None:
@@ -215,6 +222,8 @@ class _KnownPublishers:
     def note_connect(self, publisher: PublisherId) -> None:
         """Make a known incarnation the one that connected last."""
         self.by_id.move_to_end(publisher)
+        # A node can return after a stand-in or a simulated node. Its next process then has to fence it, and not those.
+        self._latest_by_identity[publisher.node, publisher.name] = self.by_id[publisher]
 
     def remove_node(self, node: int) -> None:
         """Remove all incarnations with this node number."""
@@ -274,7 +283,8 @@ class Registry:
         :returns: the new stream, and marks for what has changed.
         :raises IdentityTaken: the number belongs to another publisher, or a newer process has replaced this
             incarnation.
-        :raises CallError: the name is empty or too long, a seq is too high, or a watcher has to wait.
+        :raises CallError: the name is empty or too long, a seq is too high, a watcher has to wait, or a simulated node
+            has to give way.
         """
         _check_name(publisher.name)
         _check_range("Hello.next_seq", next_seq, "the seq of the next event; the first of an incarnation is 1")

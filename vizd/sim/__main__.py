@@ -120,7 +120,7 @@ def run(
     if conflict:
         _log.warning("warning: %s", conflict)
 
-    accounting = _publish(cluster, options, deadline)
+    accounting = _publish(cluster, options, deadline, is_forced=options.force or not refuses_connected)
     _print_counts(accounting, options)
     if deadline.error is not None:
         return _fail(name, f"the simulation has failed with {deadline.error!r}, which is a fault of this program")
@@ -131,9 +131,13 @@ def run(
     return 0
 
 
-def _publish(cluster: SimulatedCluster, options: argparse.Namespace, deadline: _Deadline) -> Accounting:
+def _publish(
+    cluster: SimulatedCluster, options: argparse.Namespace, deadline: _Deadline, *, is_forced: bool
+) -> Accounting:
     """Publish the events of the cluster until the deadline, deliver the last ones, and return their counts."""
-    runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
+    runner = SimulationRunner(
+        cluster, options.grpc, token=options.token, credentials=options.credentials, is_forced=is_forced
+    )
     runner.start(on_failure=deadline.abort)
     deadline.sleep()
     # After a very short run, the first attempts to connect may have had no result yet.

@@ -6,6 +6,7 @@ publishers reconnect as those of real nodes do.
 
 import asyncio
 import logging
+import secrets
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -18,6 +19,8 @@ from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
+from vizd.events.simulations import simulated_incarnation
+from vizd.events.watchers import FREE_BITS
 from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.encoded import EncodedEvent
@@ -71,11 +74,13 @@ class SimulationRunner:
         token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
         tls_name: str | None = None,
+        is_forced: bool = False,
     ) -> None:
         """
         :param cluster: a new cluster whose start time is ``wall_ms()``.
         :param target: address of the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param token: passed to each ``Publisher``, like ``credentials`` and ``tls_name``.
+        :param is_forced: the nodes replace real ones with their numbers and names. Otherwise they give way to these.
         """
         self._cluster = cluster
         self._thread = PublisherThread("vizd-simulation")
@@ -90,6 +95,7 @@ class SimulationRunner:
                 node,
                 name,
                 node_version=NODE_VERSION,
+                incarnation=simulated_incarnation(secrets.randbits(FREE_BITS), is_forced=is_forced),
                 thread=self._thread,
                 token=token,
                 credentials=credentials,

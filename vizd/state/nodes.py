@@ -6,7 +6,8 @@ They are known from the marks of the windows, which say what happened to the str
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from vizd.eventlog.marks import FORGOTTEN, PublisherMark
+from vizd.eventlog.marks import PublisherMark
+from vizd.events.simulations import is_simulated
 from vizd.state.snapshots import SnapshotDict
 
 __all__ = ["Node", "Nodes"]
@@ -50,6 +51,11 @@ class Nodes:
         """Return a node; ``None`` if it is not known."""
         return self._nodes.current.get(node)
 
+    @property
+    def are_of_ended_simulation(self) -> bool:
+        """Whether no node is real, and none is connected."""
+        return all(is_simulated(node.incarnation) and not node.connected for node in self._nodes.current.values())
+
     def fold_mark(self, mark: PublisherMark, now_ms: int) -> None:
         """Process the next mark of the log.
 
@@ -59,7 +65,7 @@ class Nodes:
         known = self.get(publisher.node)
         if not (mark.is_of_stream and mark.is_of_node):
             # Of the other marks, only an operator's request to forget a disconnected node has an effect.
-            if mark.end == FORGOTTEN and known is not None and not known.connected:
+            if mark.forgets_node and known is not None and not known.connected:
                 self._nodes.delete_key(publisher.node)
             return
 

@@ -60,6 +60,10 @@ class StoredPublishers:
         """Iterate over all incarnations, in the order in which they connected."""
         return iter(self._known.items())
 
+    def real_nodes(self) -> set[int]:
+        """Return the numbers under which real nodes, or watchers in their names, have published."""
+        return {publisher.node for publisher in self._known if publisher.is_real_node}
+
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
         for mark in window.marks:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from vizd.client.errors import DaemonError
 from vizd.client.publisher import Publisher
+from vizd.events.simulations import is_simulated
 from vizd.events.watchers import FREE_BITS, STAND_IN, is_stand_in
 from vizd.watch.answers import Health, RequestTotals, View
 from vizd.watch.changes import Changes
@@ -175,10 +176,14 @@ class NodeReporter:
 
     async def _describe_node(self, name: str) -> DescribeNodeResponse:
         try:
-            return await self._link.describe_node(name)
+            known = await self._link.describe_node(name)
         except DaemonError as error:
             quote = str(error)[:_MAX_QUOTE_LENGTH]
             raise NoAnswer(f"is not published, because the daemon says {quote!a}") from None
+        if is_simulated(known.incarnation):
+            # A simulated node only has the same name. Neither its number nor its process is that of the real one.
+            return DescribeNodeResponse(node=node_number(name))
+        return known
 
     # Ending the stand-in.
 

@@ -109,6 +109,7 @@ def replay_file(
                     target,
                     speed=speed,
                     shift=not keep_times,
+                    is_forced=force,
                     token=token,
                     credentials=credentials,
                     progress=partial(_show_progress, update_bar, incident),

@@ -33,6 +33,10 @@ class Totals:
         self._unrecorded = Record()
         for incident in incidents:
             end_ms = now_ms if incident.to_ms is None else incident.to_ms
+            if incident.has_ended_with_simulation:
+                # Days can pass between a simulation and the first real node. They are no outage of the real cluster.
+                self._recorded.add(Period(incident.from_ms, end_ms, "unknown"))
+                continue
             # The fold has done this, except for an outage that lasts, and in a record of version 1.0.0 or older.
             backdate_outages(self._recorded, incident, now_ms)
             self._add_unrecorded(incident, end_ms)

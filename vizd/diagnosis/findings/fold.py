@@ -60,6 +60,10 @@ class Insight:
         """Process the next window of the log: first its spans, marks and events, then the new verdicts."""
         cluster = self._cluster
         self._clear_changes()
+        if cluster.has_forgotten_simulation:
+            # The rules do not see the last statuses, which some would take for a recovery.
+            self._forget_simulation()
+            return
         kind_indexes = set(window.kinds)
         self._record_inputs(kind_indexes)
         for change in cluster.spans.of_window:
@@ -85,6 +89,15 @@ class Insight:
                 rule.process_second()
                 rule.cases.check_missing_events()
         self._update_findings()
+
+    def _forget_simulation(self) -> None:
+        for rule in self._rules:
+            if not rule.outlasts_simulation:
+                rule.forget_all()
+
+    def forget_inputs(self) -> None:
+        """Let ``no_data`` list each rule again, until it gets new input."""
+        self._seen_inputs.clear()
 
     def _is_outdated(self, event: Event, mark: PublisherMark | None) -> bool:
         """Return whether the report of an engine comes from a buffer, and is too old to use."""

@@ -140,6 +140,7 @@ class Rule:
     :cvar adds_up: a condition that returns is one fault, see ``Recurrence``.
     :cvar named_after_ms: the summary of the cluster names a case that has lasted this long, before its finding opens;
         ``None``: it waits for the finding.
+    :cvar outlasts_simulation: it is not about nodes or shards, so its findings stay when a simulation is forgotten.
     :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
     :ivar cluster: the time of the log, and the verdicts about nodes and shards.
     :ivar findings: those of all rules. A rule may read them, and changes its own only through ``cases``.
@@ -165,6 +166,7 @@ class Rule:
     adds_up: ClassVar[bool] = False
     named_after_ms: ClassVar[int | None] = None
     stops_engine: ClassVar[bool] = False
+    outlasts_simulation: ClassVar[bool] = False
 
     def __init__(self, cluster: Cluster, store: FindingStore, thresholds: Thresholds) -> None:
         """
@@ -209,6 +211,14 @@ class Rule:
         subjects: Subjects[Any, Any] = Subjects(entry_type)
         self.subjects_by_name[name] = subjects
         return subjects
+
+    def forget_all(self) -> None:
+        """Close all findings, and drop all that the rule remembers."""
+        self.cases.close_all()
+        for subjects in self.subjects_by_name.values():
+            # ``clear`` would not protect a keyframe that is being written.
+            for key in list(subjects):
+                del subjects[key]
 
     def is_idle(self, kinds: Container[str]) -> bool:
         """Return whether the rule needs none of its events in this window, so that they need not be decoded.

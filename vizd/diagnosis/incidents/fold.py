@@ -69,7 +69,7 @@ class Incidents:
 
         # What was said about it, and what is said now.
         self._store = IncidentStore()
-        self._descriptions = Descriptions(cluster, insight, self._absences, self._groups, self._store)
+        self._descriptions = Descriptions(cluster, insight, self._absences, self._groups, self._store, self._observer)
         self._writer = VersionWriter(cluster, self._store, self._descriptions, self._observer)
         self._answers: Answers = LiveAnswers(cluster, self._store, self._descriptions)
 
@@ -99,8 +99,23 @@ class Incidents:
             self._refresh_records()
         elif has_new_risks(cluster):
             self._descriptions.note_change(self._groups.records.values())
-        if needs_update or self._is_update_due():
+        if cluster.has_forgotten_simulation:
+            self._forget_simulation()
+        elif needs_update or self._is_update_due():
             self._update()
+
+    def _forget_simulation(self) -> None:
+        """End the incidents of the simulation at once. After the usual wait, a real failure could have joined one."""
+        for record in list(self._groups.records.values()):
+            if not any(problem.rule_class.outlasts_simulation for problem in record.problems):
+                self._groups.remove_record(record)
+                self._writer.write_forgotten(record, self._time.now_ms)
+        # Only now, because the last versions say what the daemon has observed.
+        self._insight.forget_inputs()
+        self._observer.forget_simulation()
+        self._absences.forget_all()
+        self._measurements.elections.clear()
+        self._describe_anew()
 
     def flush(self) -> None:
         """Make the versions of a change that waits for the next update. Call it if no further window follows."""
@@ -149,7 +164,7 @@ class Incidents:
         """Measure the incidents whose problems last, and whose time for this has come."""
         for record in self._groups.records.values():
             if record.quiet_ms is None and now_ms >= record.measure_ms:
-                self._measurements.read_baseline(record)
+                self._measurements.read_baseline(record, not_before_ms=self._observer.simulation_end_ms)
                 self._measurements.compare(record)
                 self._descriptions.note_change([record])
 

@@ -15,6 +15,7 @@ from vizd.messages.fields import sent_fields
 
 __all__ = [
     "AGE",
+    "SIMULATION_FORGOTTEN",
     "Advice",
     "Change",
     "Effect",
@@ -30,6 +31,8 @@ __all__ = [
 
 AGE = "{age}"
 """Stands for a duration in a stored ``Summary.also``, so that the summary needs no new version each second."""
+SIMULATION_FORGOTTEN = "This was a simulation, which was forgotten when a real node connected."
+"""The last sentence of an incident that has ended in this way. Stored ones are recognised by it, so it must stay."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,6 +255,11 @@ class Incident:
         starts_later = to_ms is not None and self.from_ms > to_ms
         ends_earlier = from_ms is not None and self.to_ms is not None and self.to_ms < from_ms
         return not starts_later and not ends_earlier
+
+    @property
+    def has_ended_with_simulation(self) -> bool:
+        """Whether it was open when the daemon forgot its simulation."""
+        return self.rest.endswith(SIMULATION_FORGOTTEN)
 
     def last_ms(self, margin_ms: int) -> int | None:
         """Return the time at which its incident file ends; ``None`` while it is open.

@@ -22,7 +22,7 @@ from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disk_probes import PROBE_KINDS
 from vizd.diagnosis.verdicts.storage.span import Engine, Span
 from vizd.diagnosis.verdicts.storage.spans import SPAN_KINDS, Spans, stall_indexes
-from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.marks import PublisherMark, requests_simulation_end
 from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import kind_table
@@ -58,6 +58,8 @@ class Cluster:
     :ivar events: the events of the current window that were decoded, by their index.
     :ivar process_changes: the restarts and disconnects in that window, by the index of the mark that shows each.
     :ivar replaced_marks: the indexes of the marks in that window that are not from the newest process of a member.
+    :ivar has_forgotten_simulation: that window has removed all members and shards, which were simulated. It has no
+        events.
     """
 
     def __init__(
@@ -93,6 +95,7 @@ class Cluster:
         self.events: dict[int, Event] = {}
         self.process_changes: dict[int, ProcessChange] = {}
         self.replaced_marks: set[int] = set()
+        self.has_forgotten_simulation = False
         self._stream_marks = StreamMarks(self.time, self.members)
         self.swim_events = SwimEvents(self.time, self.members)
         self._watch_events = WatchEvents(self.time, self.members)
@@ -105,6 +108,8 @@ class Cluster:
         if follows_unreadable_windows:
             self.spans.doubt(self.spans)
         self.time.advance(window)
+        if requests_simulation_end(window.marks) and self.members.are_of_ended_simulation:
+            self._forget_simulation()
         needed_indexes = sorted([*window.indexes_of(_DECODED_KINDS), *stall_indexes(window)])
         for mark_index, mark, event_indexes in group_by_mark(window, needed_indexes):
             if mark is not None and mark.is_of_node:
@@ -121,6 +126,14 @@ class Cluster:
         for leader in self.shards.events.new_leaders:
             if not leader.is_first:
                 self.history.append_election(self.time.now_ms, leader.shard)
+
+    def _forget_simulation(self) -> None:
+        """Drop all evidence, because the real nodes and shards that follow may have the same numbers."""
+        self.has_forgotten_simulation = True
+        self.spans.forget_all()
+        self.client_writes.forget_all()
+        self.shards.forget_all()
+        self.members.forget_all()
 
     def _process_mark(self, mark_index: int, mark: PublisherMark) -> None:
         before = self.members.evidence.get(mark.publisher.node)
@@ -183,6 +196,9 @@ class Cluster:
         self.events.clear()
         self.process_changes.clear()
         self.replaced_marks.clear()
+        if self.has_forgotten_simulation:
+            self.has_forgotten_simulation = False
+            self.members.labels.drop_released()
 
     def trim(self, before_ms: int) -> None:
         """Remove the history before ``before_ms``, where the log starts. This changes no current verdict."""

@@ -136,6 +136,11 @@ class Labels:
             self._labels[node] = label
             self._label_counts[label] += 1
 
+    def drop_released(self) -> None:
+        """Remove the labels of all nodes that are no members."""
+        for node in self._labels.keys() - self._short_names.keys():
+            self.set_label(node, None)
+
     def _relabel(self, short: str) -> set[int]:
         """Label the members that have this short name, and return them.
 

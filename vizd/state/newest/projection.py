@@ -12,7 +12,7 @@ many windows at once: when they are read, or when a limit is reached. Readers ca
 from collections import deque
 from collections.abc import Iterable, Mapping
 
-from vizd.eventlog.marks import FORGOTTEN, PublisherMark
+from vizd.eventlog.marks import FORGOTTEN, PublisherMark, requests_simulation_end
 from vizd.eventlog.window import START, Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
@@ -38,6 +38,7 @@ class Projection:
 
     - A gauge expires ``max_age_ms`` after its window. Other kinds expire if they have ``Kind.expires_after_ms``.
     - An operator forgets a node, which deletes the report of Swim about it.
+    - The daemon forgets a simulation, which deletes all events and nodes.
     - There are more than ``max_keys`` keys or ``max_bytes`` bytes. The state is then ``truncated``.
 
     :ivar position: after the last folded window.
@@ -66,15 +67,21 @@ class Projection:
         :param max_bytes: for the estimated memory size. Recently replaced entries can take as much again.
         """
         self._max_age_ms = max_age_ms
+        self._max_keys = max_keys
+        self._max_bytes = max_bytes
         self.position: Position = START
         self._latest_ms = 0
         """The time of the state: the latest end of any window. It does not go back if a window ends earlier."""
         self._keys = Keys()
+        self._clear()
+
+    def _clear(self) -> None:
+        """Make the state empty. Earlier views keep their content."""
         self._nodes = Nodes()
         self._leadership = Leadership(self._nodes.get)
         self._unwritten: UnwrittenEvents | None = None
         self._entries = BoundedEntries(
-            max_age_ms=max_age_ms, max_keys=max_keys, max_bytes=max_bytes, chunk_rows=self.CHUNK_ROWS
+            max_age_ms=self._max_age_ms, max_keys=self._max_keys, max_bytes=self._max_bytes, chunk_rows=self.CHUNK_ROWS
         )
         self._view: View | None = None
 
@@ -156,6 +163,8 @@ class Projection:
         """
         if self.position.seq and window.seq != self.position.seq + 1:
             raise ValueError(f"window {window.seq} does not follow window {self.position.seq}")
+        if requests_simulation_end(window.marks) and self._nodes.are_of_ended_simulation:
+            self._clear()
         is_restated = has_restated_events(window)
         if is_restated or self.may_exceed_bounds(len(window.facets), max_entry_bytes(window)):
             # Which events are outdated, and which exceed the bounds, depends on the exact entries before this window.
@@ -275,7 +284,7 @@ class Projection:
         transitions = self._entries.chains[TRANSITIONS]
         for mark in marks:
             # ``Nodes`` has ignored the request if the node is connected.
-            if mark.end == FORGOTTEN and mark.publisher.node not in self._nodes:
+            if mark.forgets_node and mark.publisher.node not in self._nodes:
                 facet = Facet(_MEMBERSHIP, nodes=(mark.publisher.node,), shard=None)
                 # The facet determines this key, so no event is needed.
                 key = self._keys.key_of(facet, fragment=b"")

@@ -72,6 +72,7 @@ class WatchFailing(Rule):
     kinds = ("Watch.Trouble", "Watch.TroubleOver")
     inputs = ("Hello", "Watch")
     thresholds = (after_s(2),)
+    outlasts_simulation = True
 
     def process_event(self, event: Event) -> None:
         address = trouble_text(event, "address")

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Literal
 
 from vizd.diagnosis.incidents.history.store import IncidentStore
-from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.incident import SIMULATION_FORGOTTEN, Incident
 from vizd.diagnosis.incidents.text.describe import describe
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
 from vizd.diagnosis.incidents.tracking.grouping import Merge
@@ -72,13 +72,20 @@ class VersionWriter:
 
         :param has_left_over: some of its problems last, and go on in other incidents.
         """
-        self._descriptions.drop_incident(record.id)
         incident = describe(record, self._cluster, is_open=False)
         # Without this sentence, its end would read as if all were well.
         if has_left_over:
-            sentences = (*incident.headline.sentences, "A lesser problem goes on as another incident.")
-            headline = replace(incident.headline, sentences=sentences)
-            incident = replace(incident, rest=" ".join(sentences), headline=headline)
+            incident = _with_sentence(incident, "A lesser problem goes on as another incident.")
+        self._add_last_version(incident, at_ms)
+
+    def write_forgotten(self, record: Record, at_ms: int) -> None:
+        """Make the last version of an incident that ends with its simulation. There is nothing left to check."""
+        incident = describe(record, self._cluster, is_open=False)
+        incident = _with_sentence(incident, SIMULATION_FORGOTTEN)
+        self._add_last_version(replace(incident, advice=()), at_ms)
+
+    def _add_last_version(self, incident: Incident, at_ms: int) -> None:
+        self._descriptions.drop_incident(incident.id)
         observation = self._observer.observation(incident.from_ms, incident.to_ms)
         self._add_version(replace(incident, observation=observation), at_ms)
 
@@ -109,3 +116,10 @@ class VersionWriter:
             transition = "opened"
         for listener in self._listeners:
             listener(version, transition)
+
+
+def _with_sentence(incident: Incident, sentence: str) -> Incident:
+    """Return an incident with a further sentence at the end of its text."""
+    sentences = (*incident.headline.sentences, sentence)
+    headline = replace(incident.headline, sentences=sentences)
+    return replace(incident, rest=" ".join(sentences), headline=headline)

@@ -18,6 +18,7 @@ from vizd.diagnosis.incidents.text.topics import HeldTopics, Topic
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.absences import Absences
 from vizd.diagnosis.incidents.tracking.grouping import Groups
+from vizd.diagnosis.incidents.tracking.observation import Observer
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -38,7 +39,13 @@ class Descriptions:
     """
 
     def __init__(
-        self, cluster: Cluster, insight: Insight, absences: Absences, groups: Groups, store: IncidentStore
+        self,
+        cluster: Cluster,
+        insight: Insight,
+        absences: Absences,
+        groups: Groups,
+        store: IncidentStore,
+        observer: Observer,
     ) -> None:
         self.held = HeldTopics()
         self.changed_ms: int | None = None
@@ -47,6 +54,7 @@ class Descriptions:
         self._absences = absences
         self._groups = groups
         self._store = store
+        self._observer = observer
         self._incidents: dict[str, Incident] = {}
         self._summary: Summary | None = None
 
@@ -100,12 +108,13 @@ class Descriptions:
         return self._summary
 
     def _last_incident(self) -> Incident | None:
-        """Return the incident whose problems have ended last. It may still be open."""
+        """Return the incident whose problems have ended last, but none of a forgotten simulation. It may be open."""
         candidates = self.open_incidents()
         last_ended = self._store.last_ended()
         if last_ended is not None:
             candidates.append(last_ended)
-        over = [incident for incident in candidates if incident.headline.ended_ms is not None]
+        simulation_end_ms = self._observer.simulation_end_ms
+        over = [incident for incident in candidates if (incident.headline.ended_ms or 0) > simulation_end_ms]
         return max(over, key=lambda incident: incident.headline.ended_ms or 0, default=None)
 
     # The topics of the summary.

@@ -49,7 +49,7 @@ REMOVED = "forgotten"
 EXPIRED = "expired"
 """The node was away for so long that it is no member any more."""
 UNKNOWN_END = "unknown"
-"""Only the reports about the node have ended."""
+"""Only the reports about the node have ended, or it belonged to a simulation that is forgotten."""
 
 _RESTART_MS = 15_000
 """A new process that connects within this time is a restart."""

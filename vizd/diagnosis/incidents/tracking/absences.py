@@ -100,6 +100,11 @@ class Absences:
         for report in cluster.members.reports.of_window:
             self._add_link(report)
 
+    def forget_all(self) -> None:
+        """Drop all absences and elections, so that no later incident takes them over."""
+        self.newest.clear()
+        self.handovers.waiting.clear()
+
     def _remove_old(self) -> None:
         now_ms = self._cluster.time.now_ms
         for absence in list(self.newest.values()):
@@ -193,6 +198,8 @@ class Absences:
     def _end_of(self, absence: Absence, status: NodeStatus) -> str:
         """Return the way in which an absence ends with this status."""
         members = self._cluster.members
+        if self._cluster.has_forgotten_simulation:
+            return UNKNOWN_END
         if status.state == FORGOTTEN:
             former = members.former.get(status.node)
             return REMOVED if former and former.by_operator else EXPIRED

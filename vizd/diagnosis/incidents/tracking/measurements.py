@@ -68,8 +68,8 @@ class Measurements:
 
     # Before the incident.
 
-    def read_baseline(self, record: Record) -> None:
-        """Give a record its baseline, unless it has one."""
+    def read_baseline(self, record: Record, not_before_ms: int) -> None:
+        """Give a record its baseline, unless it has one. Readings before ``not_before_ms`` do not count."""
         if record.baseline:
             return
         record.baseline[ELECTIONS] = self._elections_before(record.from_ms)
@@ -77,7 +77,7 @@ class Measurements:
         involved_nodes = [problem.node for problem in record.problems if problem.node is not None]
         nodes = list(dict.fromkeys([*involved_nodes, *sorted(self._cluster.timeline.nodes)]))
         for node in nodes[:_MAX_NODES]:
-            for measure, value in self._storage.medians_before(node, record.from_ms).items():
+            for measure, value in self._storage.medians_before(node, record.from_ms, not_before_ms).items():
                 record.baseline[_node_key(measure, node)] = value
 
     def _shards_led_before(self, from_ms: int, away_nodes: set[int]) -> dict[str, int]:

@@ -88,7 +88,7 @@ _NOT_REPORTED = [_VersionRun(0, "")]
 class Observed(msgspec.Struct, array_like=True):
     """The state of an ``Observer``, as keyframes store it.
 
-    :ivar first_ms: when the log started; 0 if this is not known.
+    :ivar first_ms: when the log started, or when a simulation was last forgotten; 0 if this is not known.
     :ivar versions: by node, in order.
     :ivar lasting: the nodes that send no data now.
     :ivar losses: the newest loss of each node, while it can continue.
@@ -112,7 +112,19 @@ class Observer:
         self._insight = insight
         self._cluster = cluster
 
+    @property
+    def simulation_end_ms(self) -> int:
+        """When a simulation was last forgotten; 0 if the log has nothing from before that time, or there was none."""
+        log_start_ms = self._cluster.coverage.oldest_ms
+        if log_start_ms is None or self.state.first_ms <= log_start_ms:
+            return 0
+        return self.state.first_ms
+
     # Recording.
+
+    def forget_simulation(self) -> None:
+        """Start again for the real cluster."""
+        self.state = Observed(first_ms=self._cluster.time.now_ms)
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
@@ -199,7 +211,8 @@ class Observer:
         groups = _group_spots(self._spots_between(from_ms, to_ms))
         has_too_many_rows = len(versions) > _MAX_ROWS or len(groups) > _MAX_ROWS
         first_ms = self.state.first_ms
-        log_began_ms = first_ms if from_ms - first_ms < _JUST_BEFORE_MS else None
+        is_log_new = from_ms - first_ms < _JUST_BEFORE_MS and not self.simulation_end_ms
+        log_began_ms = first_ms if is_log_new else None
         return Observation(
             versions=tuple(versions[:_MAX_ROWS]),
             unseen=tuple(map(self._describe_group, groups[:_MAX_ROWS])),

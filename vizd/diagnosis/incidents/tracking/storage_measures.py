@@ -6,7 +6,7 @@ from statistics import median
 
 from vizd.diagnosis.incidents.text.changes import FAILURES, FSYNC, LATENCY, PRESSURE, REQUESTS
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.state.rounding import round_down
+from vizd.state.rounding import round_down, round_up
 from vizd.state.timeline.readings import StorageReading
 
 __all__ = ["STORAGE_MEASURES", "StorageReader"]
@@ -38,17 +38,24 @@ class StorageReader:
         """By node, as of ``_newest_s``."""
         self._newest_s = 0
 
-    def medians_before(self, node: int, to_ms: int) -> dict[str, float]:
-        """Return the median of each measure that a node has reported in the minute of whole steps before ``to_ms``."""
+    def medians_before(self, node: int, to_ms: int, not_before_ms: int) -> dict[str, float]:
+        """Return the median of each measure that a node has reported in the minute of whole steps before ``to_ms``.
+
+        :param not_before_ms: steps that start earlier are left out.
+        """
         to_s = round_down(to_ms // 1_000, _STEP_S)
+        earliest_s = round_up(not_before_ms, _STEP_S * 1_000) // 1_000
+        from_s = max(to_s - _MINUTE_S, earliest_s)
+        if from_s >= to_s:
+            return {}
         if (node, to_s) not in self._medians:
             if len(self._medians) >= _MAX_MEDIANS:
                 self._medians.clear()
-            self._medians[node, to_s] = self._read_medians(node, to_s)
+            self._medians[node, to_s] = self._read_medians(node, from_s, to_s)
         return self._medians[node, to_s]
 
-    def _read_medians(self, node: int, to_s: int) -> dict[str, float]:
-        packed_readings = self._read(node, to_s - _MINUTE_S, to_s, _STEP_S)
+    def _read_medians(self, node: int, from_s: int, to_s: int) -> dict[str, float]:
+        packed_readings = self._read(node, from_s, to_s, _STEP_S)
         readings = [_merge(step) for _, step in groupby(packed_readings, key=_step_of)]
         medians = {}
         for measure, value_of in STORAGE_MEASURES.items():

@@ -19,6 +19,7 @@ from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Reachability, Report, Reports, find_reachability
 from vizd.diagnosis.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherId
+from vizd.events.simulations import is_simulated
 from vizd.state.coverage import Coverage
 
 __all__ = [
@@ -187,6 +188,13 @@ class Members:
     def are_all_down(self) -> bool:
         """Whether there are members, and all are probably down. A node that may still reconnect is not."""
         return bool(self.evidence) and len(self.absent.probably_down) == len(self.evidence)
+
+    @property
+    def are_of_ended_simulation(self) -> bool:
+        """Whether some members have published, all of these are simulated, and none is talking."""
+        published = [member for member in self.evidence.values() if member.incarnation is not None]
+        have_ended = all(is_simulated(member.incarnation) and member.stream != TALKING for member in published)
+        return bool(published) and have_ended
 
     @property
     def unwatched(self) -> set[int]:
@@ -401,6 +409,15 @@ class Members:
         if len(self.former) > self.MAX_MEMBERS:
             oldest = next(iter(self.former))
             self._remove_former(oldest)
+
+    def forget_all(self) -> None:
+        """Remove all members. They do not stay in ``former``, so reports about new nodes with their numbers count.
+
+        Their labels remain for the last sentences about them, until ``Labels.drop_released`` is called.
+        """
+        for node in list(self.evidence):
+            self.forget(node, by_operator=False)
+        self.former.clear()
 
     def expire_former(self) -> None:
         """Remove the nodes that have been in ``former`` for ``forget_after_ms``."""

@@ -39,7 +39,7 @@ class StreamMarks:
         member = members.evidence.get(node)
         # An operator can ask to forget a node. The request has no effect while the node is talking.
         if mark.end == FORGOTTEN:
-            if member is not None and member.stream != TALKING:
+            if mark.forgets_node and member is not None and member.stream != TALKING:
                 members.forget(node, by_operator=True)
             return None
 

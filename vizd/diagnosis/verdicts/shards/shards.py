@@ -319,6 +319,13 @@ class Shards:
                 self.evidence[number].group.remove_moved(node)
                 self._store.to_judge.add(number)
 
+    def forget_all(self) -> None:
+        """Remove all shards, and what is known about the disks of their nodes."""
+        for number in sorted(self.evidence):
+            self._remove_shard(number)
+        self.disks.evidence.clear()
+        self.disks.probes.evidence.clear()
+
     def _remove_shard(self, number: int) -> None:
         self._store.remove(number)
         if number in self._statuses.shards:

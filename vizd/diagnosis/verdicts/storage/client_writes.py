@@ -137,6 +137,11 @@ class ClientWrites:
         """Forget the writes of a process that has ended."""
         self._nodes.pop(node, None)
 
+    def forget_all(self) -> None:
+        """Forget the writes of all nodes, and their failures."""
+        self._nodes.clear()
+        self._find_failing()
+
     # Verdicts.
 
     def settle(self, is_explained: Callable[[int], bool]) -> set[int]:

@@ -276,6 +276,13 @@ class Spans:
             self._abandon(opened, RESTARTED, heard_ms)
         self._triggers = {engine: details for engine, details in self._triggers.items() if engine[0] != node}
 
+    def forget_all(self) -> None:
+        """Close all spans, as of the time at which their nodes were last heard."""
+        for opened in list(self):
+            member = self._members.get(opened.span.node)
+            self._abandon(opened, STOPPED, member.heard_ms if member else self._time.now_ms)
+        self._triggers.clear()
+
     def process_second(self) -> None:
         """Infer what the passing of time shows about each span."""
         now_ms = self._time.now_ms

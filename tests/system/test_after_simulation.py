@@ -1,0 +1,100 @@
+"""Real nodes that connect to a daemon whose log has a simulation, with each kind of log."""
+
+import signal
+from pathlib import Path
+
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.incident_files import ReplayCase, exported
+from tests.support.processes.redis_server import RedisServer
+from tests.support.watch.answers import statuses
+from tests.support.watch.server import NodeServer
+from vizd.client.publisher import Publisher
+from vizd.watch.node_number import node_number
+from vizd.wire.vizd_pb2 import RaftEvt, VizEvent
+
+FORGOTTEN = "the simulation is forgotten"
+
+
+class AfterSimulationTests(ReplayCase):
+    def setUp(self) -> None:
+        self.on_disk = ("--data-dir", str(Path(self.mktemp()).absolute()))
+
+    def demo(self, *options: str) -> Daemon:
+        daemon = self.daemon("--demo", *options)
+        daemon.wait_until(lambda: len(statuses(daemon, "node")) == 5 and len(statuses(daemon, "shard")) > 3)
+        return daemon
+
+    def connect_at_once(self, *daemons: Daemon) -> None:
+        """Connect one real node to each daemon. It leads the shard with its own number."""
+        publishers = []
+        for node, daemon in enumerate(daemons, 1):
+            publisher = Publisher(f"127.0.0.1:{daemon.grpc_port}", node, f"node-{node}")
+            self.addCleanup(publisher.close, 0)
+            publisher.emit(VizEvent(raft=RaftEvt(shard=node, term=1, leader_elected={"node": node})))
+            publisher.start()
+            publishers.append(publisher)
+        self.assertTrue(all(publisher.flush(TIMEOUT_S) for publisher in publishers))
+
+    def assertOnlyReal(self, daemon: Daemon) -> None:
+        daemon.wait_until(lambda: len(daemon.get("/api/state")[1]["events"]) == 3)
+        self.assertEqual(sorted(statuses(daemon, "node")), [1, 2, 3])
+        self.assertEqual(sorted(statuses(daemon, "shard")), [1, 2, 3])
+
+    def test_a_recording_that_has_ended_is_forgotten_in_memory(self) -> None:
+        recording = Path(self.mktemp()).absolute()
+        recording.write_bytes(exported(self.demo()).getvalue())
+        daemon = self.daemon("--demo-file", str(recording))
+        daemon.wait_for("replayed .* events")
+        daemon.wait_for_stats(lambda stats: not stats["publishers"])
+        self.connect_at_once(daemon, daemon, daemon)
+        self.assertOnlyReal(daemon)
+
+    def test_a_demo_is_forgotten_on_disk_across_crashes(self) -> None:
+        self.demo(*self.on_disk).end(signal.SIGKILL)
+        daemon = self.daemon(*self.on_disk)
+        self.connect_at_once(daemon, daemon, daemon)
+        self.assertOnlyReal(daemon)
+        daemon.end(signal.SIGKILL)
+        restarted = self.daemon(*self.on_disk)
+        self.assertOnlyReal(restarted)
+        self.assertGreater(restarted.get("/api/history?nodes=5")[1]["total_events"], 0)
+        self.assertFalse(restarted.has_said(FORGOTTEN))
+
+    def test_two_daemons_forget_a_demo_in_redis_once(self) -> None:
+        redis = RedisServer(keeps=False)
+        self.addCleanup(redis.close)
+        first, second = (self.daemon("--redis-url", redis.url) for _ in range(2))
+        self.demo("--redis-url", redis.url).end()
+        self.connect_at_once(first, second, first)
+        for daemon in (first, second):
+            self.assertOnlyReal(daemon)
+            daemon.wait_for(FORGOTTEN)
+            self.assertEqual(sum(FORGOTTEN in line for line in daemon.lines), 1)
+
+    def test_a_watched_node_with_the_name_of_a_simulated_one_is_real(self) -> None:
+        self.demo(*self.on_disk).end()
+        node = NodeServer("node-1", {0: True}).start()
+        self.addCleanup(node.stop)
+        daemon = self.daemon("--watch", str(node), *self.on_disk)
+        daemon.wait_for(r"node-1 \(node \d+, .* connected")
+        daemon.wait_until(lambda: list(statuses(daemon, "shard")) == [0])
+        self.assertEqual(list(statuses(daemon, "node")), [node_number("node-1")])
+
+    def test_real_nodes_publish_again_after_a_start_with_the_demo(self) -> None:
+        def publish(daemon: Daemon) -> list[int]:
+            """Store one more event of the same three processes, and return their seqs."""
+            publishers = [daemon.publisher(node, f"node-{node}") for node in (1, 2, 3)]
+            for publisher in publishers:
+                publisher.seq = publisher.welcome.stored_through
+                publisher.send([VizEvent(raft=RaftEvt(shard=0, term=1, leader_elected={"node": 1}))])
+                publisher.wait_stored()
+                publisher.close()
+            daemon.end()
+            return [publisher.seq for publisher in publishers]
+
+        publish(self.daemon(*self.on_disk))
+        self.demo(*self.on_disk).end()
+        daemon = self.daemon(*self.on_disk)
+        self.assertEqual(publish(daemon), [2, 2, 2])
+        self.assertEqual(sum("mixes real nodes with a simulation" in line for line in daemon.lines), 1)
+        self.assertFalse(daemon.has_said(FORGOTTEN))
