@@ -112,11 +112,26 @@ def flag(name: str, description: str) -> Parameter[bool]:
 
 
 def flags_without_value(target: bytes, declared: Sequence[Parameter[Any]]) -> list[str]:
-    """Return the booleans that a request's target names only as in ``?json`` or ``?json=``. Twisted drops the first."""
-    _, _, query_text = target.decode("latin-1").partition("?")
-    items = [item.partition("=") for item in re.split("[&;]", query_text)]
-    without_value = {name for name, _, _ in items} - {name for name, _, value in items if value}
-    return sorted(each.name for each in declared if each.name in without_value and each.schema.get("type") == "boolean")
+    """Return the booleans that a request names only without a value, as in ``?json`` or ``?json=``.
+
+    :param target: the path with the query. The arguments that Twisted parses lack a name without ``=``.
+    """
+    without_value = set()
+    with_value = set()
+    for item in re.split("[&;]", _query_text(target)):
+        name, _, value = item.partition("=")
+        if value:
+            with_value.add(name)
+        else:
+            without_value.add(name)
+    never_with_value = without_value - with_value
+    flag_names = {parameter.name for parameter in declared if parameter.schema.get("type") == "boolean"}
+    return sorted(flag_names & never_with_value)
+
+
+def _query_text(target: bytes) -> str:
+    _, _, text = target.decode("latin-1").partition("?")
+    return text
 
 
 def choice(name: str, values: Sequence[str], description: str) -> Parameter[str | None]:
