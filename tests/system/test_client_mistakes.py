@@ -72,6 +72,15 @@ class MistakeTests(SharedCase):
         remedies = [line.rpartition(": ")[2] for line in lines_with("as false, because it has no value", daemon)]
         self.assertEqual(remedies, ["use findings=true", "use json=true", "use open=true"])
 
+    def test_a_semicolon_still_ends_a_list_and_the_log_names_the_comma(self) -> None:
+        daemon = self.start()
+        with daemon.watch("?json=true&nodes=1;2") as ws:
+            self.assertEqual(hear(ws)["type"], "connected")
+        for query in ("types=wal;nonsense", "shards%5B%5D=1;;2", "types=wal;nodes=1;", "limit=1;2&nodes=1&2"):
+            self.assertEqual(daemon.get(f"/api/history?{query}")[0], 200)
+        names = [line.split("'")[3] for line in lines_with("separate items with a comma", daemon)]
+        self.assertEqual(names, ["nodes", "types", "shards"])
+
     def test_a_program_with_the_origin_of_a_websocket_is_told_to_send_none(self) -> None:
         daemon = self.start()
         status, body = daemon.get("/ws/events", Origin=f"ws://127.0.0.1:{daemon.http_port}")

@@ -19,7 +19,7 @@ from vizd.util.name_hints import name_hint
 from vizd.web.admission import Refused
 from vizd.web.base_endpoint import Endpoint
 from vizd.web.log_text import logged_names
-from vizd.web.query import Query, flags_without_value
+from vizd.web.query import Query, flags_without_value, lists_with_semicolon
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
 
@@ -56,7 +56,7 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
         return Query(request.args or {}, self.operation.parameters)
 
     def before_get(self, request: Request) -> None:
-        """Log unknown parameters and flags without a value, because the answer does not show that they are ignored."""
+        """Log the parts of the query that are ignored, because the answer does not show that."""
         for name in logged_names(self.query(request).unknown_names):
             known_names = self.operation.query_names
             _logger.warn(
@@ -68,6 +68,9 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
             )
         for name in flags_without_value(request.uri, self.operation.parameters):
             text = "{path} takes the parameter {name!r} of {client} as false, because it has no value: use {name}=true"
+            _logger.warn(text, path=self.operation.path, name=name, client=self.client_of(request).address)
+        for name in lists_with_semicolon(request.uri, self.operation.parameters):
+            text = "{path} ignores the items after ';' in the list {name!r} of {client}: separate items with a comma"
             _logger.warn(text, path=self.operation.path, name=name, client=self.client_of(request).address)
 
 

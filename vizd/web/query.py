@@ -30,6 +30,7 @@ __all__ = [
     "flags_without_value",
     "instant",
     "invalid_value",
+    "lists_with_semicolon",
     "number",
 ]
 
@@ -127,6 +128,32 @@ def flags_without_value(target: bytes, declared: Sequence[Parameter[Any]]) -> li
     never_with_value = without_value - with_value
     flag_names = {parameter.name for parameter in declared if parameter.schema.get("type") == "boolean"}
     return sorted(flag_names & never_with_value)
+
+
+def lists_with_semicolon(target: bytes, declared: Sequence[Parameter[Any]]) -> list[str]:
+    """Return the lists that lose items because a semicolon ends them, as in ``?types=wal;swim``.
+
+    :param target: the path with the query.
+    """
+    declared_names = {parameter.name for parameter in declared}
+    cut_names = set()
+    for part in _query_text(target).split("&"):
+        current_name = ""
+        for item in part.split(";"):
+            name, equals_sign, _ = item.partition("=")
+            if equals_sign or name in declared_names:
+                # In ``types=wal;nodes=1``, the semicolon is meant to start a parameter.
+                current_name = name
+            elif item:
+                cut_names.add(current_name)
+    list_names = {parameter.name for parameter in declared if parameter.is_list}
+    return sorted(list_names.intersection(map(_without_index, cut_names)))
+
+
+def _without_index(raw_name: str) -> str:
+    """Return ``types`` for ``types[]``, ``types[0]`` and ``types%5B%5D``."""
+    name, *_ = re.split(r"\[|%5[Bb]", raw_name, maxsplit=1)
+    return name
 
 
 def _query_text(target: bytes) -> str:
