@@ -50,7 +50,7 @@ class Subscription:
     The daemon uses its default for each value that is empty or ``None``.
 
     :ivar nodes: only events about these nodes; empty: all. ``"not:3"`` leaves out node 3. Each of the three filters
-        can also be a single value.
+        can also be a single value, or any iterable, which is read once.
     :ivar types: only events of these types or kinds, in any case, such as ``"raft"`` or ``"Lsm.L0Stall"``. A leading
         ``-`` leaves them out.
     :ivar shards: only events of these shards, written like ``nodes``.
@@ -80,10 +80,18 @@ class Subscription:
 
     def __post_init__(self) -> None:
         for name in _FILTER_FIELDS:
-            values = getattr(self, name)
-            if isinstance(values, str | int):
-                # The class is frozen, so a plain assignment would raise an error.
-                object.__setattr__(self, name, filter_list(values))
+            # The class is frozen, so a plain assignment would raise an error.
+            object.__setattr__(self, name, _kept_filter(getattr(self, name)))
+
+
+def _kept_filter(values: Iterable[Any] | int | None) -> Sequence[Any] | None:
+    """Return a copy of a filter list that each connection can read again. An iterator would be empty after one."""
+    if values is None:
+        return None
+    if isinstance(values, str | int):
+        return filter_list(values)
+    # A list stays one, so that the field still equals what the program has passed.
+    return list(values) if isinstance(values, list) else tuple(values)
 
 
 class SubscriptionState:
