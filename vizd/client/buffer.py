@@ -180,7 +180,8 @@ class SendBuffer:
             self.refuse(event_class)
             return
         entries = self._waiting[event_class]
-        # A signal handler can raise at each call, as at Ctrl-C. So there is none between these changes.
+        # Python can run a signal handler at any function call, and the handler may raise, as that of Ctrl-C does. The
+        # counts would then differ from the queue. So no function is called from here until the event is appended.
         self.emitted += 1
         self.waiting += 1
         self._buffered_events += 1

@@ -14,6 +14,7 @@ takes them from there.
 """
 
 import logging
+import math
 import secrets
 import threading
 import time
@@ -49,9 +50,29 @@ MAX_BUFFERED_EVENTS = 100_000
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Bounds the memory if events are unusually large. Otherwise the number of events is reached first."""
 _OVERTIME_S = 1.5
-"""Enough to end a stream after a timeout. The thread gets it twice, because a pause of the process can use up one."""
+"""The thread itself observes the timeout of ``flush`` and ``close``, and may then need a second to end the stream. So
+the caller waits this much longer than the timeout, and once more as long, before it takes the thread for blocked."""
 
 _log = logging.getLogger("vizd.client")
+
+
+class _ThreadBlocked(Exception):
+    """The publisher's thread does not continue, for example because it waits for a lock that the caller holds."""
+
+
+def _wait_for_result(future: "Future[bool]", timeout_s: float | None) -> bool:
+    """Return the result of a call on the thread that has this timeout; ``None`` stands for none.
+
+    :raises _ThreadBlocked: the result is overdue. The call is cancelled then.
+    """
+    expected_s = math.inf if timeout_s is None else max(0, timeout_s) + _OVERTIME_S
+    with suppress(TimeoutError):
+        return future.result(min(expected_s, threading.TIMEOUT_MAX))
+    # If the whole process was paused, as by SIGSTOP, the first wait has ended before the thread could run.
+    with suppress(TimeoutError):
+        return future.result(_OVERTIME_S)
+    future.cancel()
+    raise _ThreadBlocked
 
 
 class Publisher:
@@ -184,7 +205,11 @@ class Publisher:
         :param timeout_s: the maximum time to wait, in seconds. If the publisher has stopped, this does not wait.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_flushed`` there.
         """
-        return bool(self._run_on_thread(self.wait_flushed, timeout_s))
+        try:
+            return self._run_on_thread(self.wait_flushed, timeout_s)
+        except _ThreadBlocked:
+            self._log_blocked()
+            return False
 
     def close(self, timeout_s: float) -> bool:
         """Accept no more events, flush, and end the stream. Return whether the daemon has stored all events.
@@ -196,8 +221,10 @@ class Publisher:
             ``stream.END_OF_STREAM_TIMEOUT_S`` longer.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_closed`` there.
         """
-        flushed = self._run_on_thread(self.wait_closed, timeout_s)
-        if flushed is None:
+        try:
+            flushed = self._run_on_thread(self.wait_closed, timeout_s)
+        except _ThreadBlocked:
+            self._log_blocked()
             return False
         self._end_emitting()
         if self._owns_thread:
@@ -215,23 +242,24 @@ class Publisher:
         self._disk_probe.stop()
         self._outbox.close()
 
-    def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool | None:
-        """Return the result of ``wait``; ``None`` if the thread is blocked; ``Outbox.is_empty`` if it does not run."""
+    def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
+        """Return the result of ``wait``. If the publisher does not run, return whether no event is left.
+
+        :raises _ThreadBlocked: the thread has not answered.
+        """
         if self._running is None or not self._thread.runs:
             return self._outbox.is_empty
-        if not holds_fork_lock():
-            # The interrupted call can also hold another lock that the thread needs, such as that of a log handler.
-            first_wait_s = threading.TIMEOUT_MAX if timeout_s is None else max(0, timeout_s) + _OVERTIME_S
-            future = self._thread.submit(wait(timeout_s))
-            for wait_s in (first_wait_s, _OVERTIME_S):
-                with suppress(TimeoutError):
-                    return future.result(min(wait_s, threading.TIMEOUT_MAX))
-            future.cancel()
+        if holds_fork_lock():
+            # A signal has interrupted ``emit``, and the thread needs the same lock.
+            raise _ThreadBlocked
+        future = self._thread.submit(wait(timeout_s))
+        return _wait_for_result(future, timeout_s)
+
+    def _log_blocked(self) -> None:
         self._log.error(
             "can't flush: the publisher's thread is blocked, as by a call that a signal has interrupted. In a signal"
             " handler, only set a flag, and call flush or close after the handler has returned"
         )
-        return None
 
     @property
     def _has_lost_events(self) -> bool:
