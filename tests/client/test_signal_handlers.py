@@ -1,4 +1,4 @@
-"""Tests of ``vizd.client.publisher`` in a program whose signal handler interrupts one of its calls."""
+"""Tests of ``vizd.client.publisher`` whose calls a signal handler interrupts, or whose thread is blocked."""
 
 import contextlib
 import logging
@@ -8,6 +8,7 @@ import sys
 import threading
 from collections.abc import Callable
 from itertools import count
+from queue import SimpleQueue
 from types import FrameType
 from typing import Any
 
@@ -111,6 +112,30 @@ class SignalTests(PeerTestCase):
         self.assertEqual([REMEDY in error for error in self.lines.errors], [True, True])
         self.assertTrue(publisher.close(PATIENCE_S))
         self.assertEqual([event.ts_ms for event in peer.stored], [1])
+
+    def test_a_close_that_gives_up_on_a_slow_token_function_takes_effect_later(self) -> None:
+        threads = SimpleQueue()
+        may_return = threading.Event()
+
+        def token() -> str:
+            threads.put(threading.current_thread())
+            may_return.wait(PATIENCE_S)
+            return "secret"
+
+        self.patch(publisher_module, "_OVERTIME_S", 0.05)
+        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        peer = self.converse()
+        publisher = self.create(peer.target, token=token)
+        publisher.emit(alive(1))
+        publisher.start()
+        thread = threads.get(timeout=PATIENCE_S)
+        self.assertFalse(publisher.close(0))
+        may_return.set()
+        thread.join(PATIENCE_S)
+        self.assertEqual((thread.is_alive(), publisher.connected, peer.stored), (False, False, [alive(1)]))
+        [error] = self.lines.errors
+        self.assertIn("waits for the token function", error)
+        self.assertNotIn("signal", error)
 
     def test_all_buffered_events_are_sent_wherever_a_handler_raises_in_emit(self) -> None:
         for max_buffered_events in (100, 2):

@@ -19,7 +19,7 @@ import secrets
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
-from concurrent.futures import Future
+from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -52,6 +52,10 @@ MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 _OVERTIME_S = 1.5
 """The thread itself observes the timeout of ``flush`` and ``close``, and may then need a second to end the stream. So
 the caller waits this much longer than the timeout, and once more as long, before it takes the thread for blocked."""
+_MIN_LATE_FLUSH_S = 1.5
+"""If ``close`` has given up on a blocked thread, the flush gets at least this time once the thread continues. Nobody
+waits for it any more, and a program that has left its signal handler can still call ``close`` with a longer timeout."""
+_SIGNAL_ADVICE = "In a signal handler, only set a flag, and call flush or close after the handler has returned"
 
 _log = logging.getLogger("vizd.client")
 
@@ -156,6 +160,8 @@ class Publisher:
         self._disk_probe = DiskProbe(node, self.emit, now_ms)
         self._running: Future[None] | None = None
         """The call of ``Sender.run``; ``None`` before ``start``."""
+        self._late_close: Future[bool] | None = None
+        """The close that the thread completes by itself, because ``close`` has given up on it."""
 
     def start(self) -> None:
         """Start to send events. The daemon can start later. Further calls have no effect.
@@ -205,26 +211,37 @@ class Publisher:
         :param timeout_s: the maximum time to wait, in seconds. If the publisher has stopped, this does not wait.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_flushed`` there.
         """
+        if self._is_emit_interrupted:
+            self._log.error("can't flush: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
+            return False
         try:
             return self._run_on_thread(self.wait_flushed, timeout_s)
         except _ThreadBlocked:
-            self._log_blocked()
+            self._log_blocked("can't flush")
             return False
 
     def close(self, timeout_s: float) -> bool:
         """Accept no more events, flush, and end the stream. Return whether the daemon has stored all events.
 
         The result is false after the timeout, and if events were rejected or dropped; ``stats`` has their numbers.
-        Further calls have no effect, unless this one has logged that the thread is blocked, as in a signal handler.
+        It is also false, with a logged error, if the thread is blocked: the publisher then closes when the thread
+        continues. In a signal handler that has interrupted ``emit``, the call only logs an error.
 
         :param timeout_s: the maximum time for the flush, in seconds. Ending the stream can take up to
             ``stream.END_OF_STREAM_TIMEOUT_S`` longer.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_closed`` there.
         """
+        if self._is_emit_interrupted:
+            self._log.error("can't flush or close: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
+            return False
+        # This call replaces a late close that has not ended, so that its own timeout counts.
+        if self._is_running and self._late_close is not None and self._late_close.cancel():
+            self._late_close = None
         try:
             flushed = self._run_on_thread(self.wait_closed, timeout_s)
         except _ThreadBlocked:
-            self._log_blocked()
+            self._close_late(timeout_s)
+            self._log_blocked("can't flush now, and will close later")
             return False
         self._end_emitting()
         if self._owns_thread:
@@ -247,19 +264,43 @@ class Publisher:
 
         :raises _ThreadBlocked: the thread has not answered.
         """
-        if self._running is None or not self._thread.runs:
+        if not self._is_running:
             return self._outbox.is_empty
-        if holds_fork_lock():
-            # A signal has interrupted ``emit``, and the thread needs the same lock.
-            raise _ThreadBlocked
+        if self._late_close is not None and self._late_close.done():
+            return self._outbox.is_empty
         future = self._thread.submit(wait(timeout_s))
-        return _wait_for_result(future, timeout_s)
+        try:
+            return _wait_for_result(future, timeout_s)
+        except CancelledError:
+            # The thread was stopped meanwhile, as at the end of a late close.
+            return self._outbox.is_empty
 
-    def _log_blocked(self) -> None:
-        self._log.error(
-            "can't flush: the publisher's thread is blocked, as by a call that a signal has interrupted. In a signal"
-            " handler, only set a flag, and call flush or close after the handler has returned"
-        )
+    @property
+    def _is_emit_interrupted(self) -> bool:
+        """Whether the caller is a signal handler within ``emit``, whose lock the running publisher needs."""
+        return self._is_running and holds_fork_lock()
+
+    @property
+    def _is_running(self) -> bool:
+        """Whether the publisher was started, and its thread runs in this process."""
+        return self._running is not None and self._thread.runs
+
+    def _close_late(self, timeout_s: float) -> None:
+        """Let the thread flush and close the publisher as soon as it continues. This does not wait."""
+
+        def stop_thread(closing: "Future[bool]") -> None:
+            if self._owns_thread and not closing.cancelled():
+                self._thread.stop()
+
+        flush_s = max(timeout_s, _MIN_LATE_FLUSH_S)
+        self._late_close = self._thread.submit(self.wait_closed(flush_s))
+        self._late_close.add_done_callback(stop_thread)
+
+    def _log_blocked(self, effect: str) -> None:
+        if self._sender.is_reading_token:
+            self._log.error("%s: the publisher's thread waits for the token function, which has to be quick", effect)
+        else:
+            self._log.error("%s: the publisher's thread is blocked, as by a log handler. %s", effect, _SIGNAL_ADVICE)
 
     @property
     def _has_lost_events(self) -> bool:

@@ -61,6 +61,8 @@ class Sender:
         """The call of ``run``."""
         self._stream: PublishStream | None = None
         self._closing = False
+        self.is_reading_token = False
+        """Whether the event loop is in the program's token function. Any thread may read it."""
 
         # For ``stats``. Only the event loop changes these.
         self._connected = False
@@ -191,11 +193,14 @@ class Sender:
                     self._stream = None
 
     def _metadata(self) -> Metadata:
+        self.is_reading_token = True
         try:
             return token_metadata(self._settings.token)
         except ValueError as error:
             # An unreadable token file counts as a refused token: the publisher retries until the file is there.
             raise StreamEnded(grpc.StatusCode.UNAUTHENTICATED, str(error)) from None
+        finally:
+            self.is_reading_token = False
 
     def _on_welcome(self, welcome: Welcome) -> None:
         self._connected = True

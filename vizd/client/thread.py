@@ -84,14 +84,15 @@ class PublisherThread:
             self._thread.start()
 
     def stop(self) -> None:
-        """Cancel all tasks, and wait until they have ended; from another thread. Further calls have no effect."""
+        """Cancel all tasks. Any other thread also waits until they have ended. Further calls have no effect."""
         with FORK_LOCK:
             if self._thread is None:
                 self._ended.set()
         # The child of a fork has no thread. A caller that holds the lock blocks the tasks, so they are left running.
         if self.runs and not holds_fork_lock():
             self.call_soon(self._loop.stop)
-            self._ended.wait(_MAX_END_S)
+            if threading.current_thread() is not self._thread:
+                self._ended.wait(_MAX_END_S)
 
     @property
     def runs(self) -> bool:
