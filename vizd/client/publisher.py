@@ -157,6 +157,9 @@ class Publisher:
         self._outbox = Outbox(buffer, self._thread.call_soon)
         self._sender = Sender(identity, self._outbox, settings, Reconnect(target, backoff), log)
         self._log = log
+        self._node_name = node_name
+        self._is_closed = False
+        self._has_warned_of_misuse = False
         self._disk_probe = DiskProbe(node, self.emit, now_ms)
         self._running: Future[None] | None = None
         """The call of ``Sender.run``; ``None`` before ``start``."""
@@ -164,12 +167,16 @@ class Publisher:
         """The close that the thread completes by itself, because ``close`` has given up on it."""
 
     def start(self) -> None:
-        """Start to send events. The daemon can start later. Further calls have no effect.
+        """Start to send events. The daemon can start later. Further calls have no effect, even after ``close``.
 
         A process that forks has to do so before this call. Afterwards, only the parent sends events.
 
         :raises RuntimeError: the thread was stopped, or the call is from that thread.
         """
+        if self._is_closed or self._late_close is not None:
+            self._warn_of_misuse(
+                "start() was called after close(), so all new events are dropped: create a new Publisher"
+            )
         if self._running is None:
             self._thread.start()
             self._running = self._thread.submit(self._sender.run())
@@ -256,14 +263,26 @@ class Publisher:
             self._running.cancel()
 
     def _end_emitting(self) -> None:
+        self._is_closed = True
         self._disk_probe.stop()
         self._outbox.close()
+
+    def _warn_if_not_started(self) -> None:
+        if self._running is None and not self._outbox.is_empty:
+            self._warn_of_misuse("no event is sent, because start() was not called: call it before flush() or close()")
+
+    def _warn_of_misuse(self, text: str) -> None:
+        """Log only the first mistake, because a program may repeat it in a loop."""
+        if not self._has_warned_of_misuse:
+            self._has_warned_of_misuse = True
+            self._log.warning("%s: %s", self._node_name, text)
 
     def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
         """Return the result of ``wait``. If the publisher does not run, return whether no event is left.
 
         :raises _ThreadBlocked: the thread has not answered.
         """
+        self._warn_if_not_started()
         if not self._is_running:
             return self._outbox.is_empty
         if self._late_close is not None and self._late_close.done():
@@ -320,6 +339,7 @@ class Publisher:
 
     async def wait_flushed(self, timeout_s: float) -> bool:
         """The same as ``flush``, for code on the event loop of the publisher's thread."""
+        self._warn_if_not_started()
         return await self._sender.wait_unless_stopped(self._outbox.flushed(), timeout_s)
 
     async def wait_received(self) -> bool:
@@ -329,6 +349,7 @@ class Publisher:
         With ``StreamTiming.confirms`` the daemon answers immediately, otherwise with the next ack. For code on the
         event loop of the publisher's thread.
         """
+        self._warn_if_not_started()
         return await self._sender.wait_unless_stopped(self._outbox.received())
 
     async def wait_closed(self, timeout_s: float) -> bool:

@@ -1,0 +1,40 @@
+"""The warnings of a ``Publisher`` whose methods are called in an order that loses events."""
+
+from tests.support.events.protobuf import alive
+from tests.support.grpc.scripted_peer import PATIENCE_S, QUICK, PeerTestCase
+from vizd.client.publisher import Publisher
+
+
+class OrderOfCallsTests(PeerTestCase):
+    def setUp(self) -> None:
+        self.node = Publisher(self.converse().target, 1, "node-1", timing=QUICK)
+        self.addCleanup(self.node.close, 0)
+
+    def only_warning(self, *calls: str) -> str:
+        """Emit an event before each of these calls, and return what the publisher has warned about."""
+        with self.assertLogs("vizd.client", "WARNING") as logs:
+            for name in calls:
+                self.node.emit(alive(1))
+                arguments = () if name == "start" else (PATIENCE_S,)
+                getattr(self.node, name)(*arguments)
+        [record] = logs.records
+        return record.getMessage()
+
+    def test_close_names_a_missing_start(self) -> None:
+        self.assertIn("node-1: no event is sent, because start() was not called", self.only_warning("close"))
+
+    def test_flush_names_it_once(self) -> None:
+        self.assertIn("start() was not called", self.only_warning("flush", "flush"))
+
+    def test_a_start_after_close_is_named_once(self) -> None:
+        self.assertIn(
+            "start() was called after close()", self.only_warning("start", "close", "start", "start", "close")
+        )
+
+    def test_events_before_the_start_are_stored_without_a_warning(self) -> None:
+        with self.assertNoLogs("vizd.client", "WARNING"):
+            self.assertTrue(self.node.flush(0))
+            self.node.emit(alive(1))
+            self.node.start()
+            self.node.start()
+            self.assertTrue(self.node.close(PATIENCE_S))
