@@ -70,6 +70,11 @@ class OutputTests(VizctlCase):
         self.assertEqual(self.ask("history", "--to", "2020-01-01"), "")
         self.assertEqual(len(self.ask("history", "--from", "-5m", "--to", "now", "--limit", "1").splitlines()), 3)
 
+    def test_empty_items_of_a_filter_are_ignored(self) -> None:
+        self.publish()
+        lines = self.ask("history", "--types", "wal,raft,", "--nodes", ",1", "--shards", "2, ,7").splitlines()
+        self.assertEqual(len(lines), 2)
+
     def test_state_prints_a_table_for_any_time(self) -> None:
         self.publish()
         lines = self.ask("state", "--types", "raft,cache").splitlines()

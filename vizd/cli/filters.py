@@ -57,8 +57,10 @@ class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since cli
     name = "list"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> list[Any]:
+        items = [part.strip() for part in str(value).split(",")]
         try:
-            return [self.convert_item(part.strip()) for part in str(value).split(",")]
+            # Empty items are ignored, as by the daemon.
+            return [self.convert_item(item) for item in items if item]
         except ValueError as error:
             self.fail(str(error), param, ctx)
 
@@ -72,8 +74,6 @@ class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since cli
 
 class _Nodes(_List):
     def convert_item(self, text: str) -> str:
-        if not text:
-            raise ValueError("a node is empty: use names or numbers, with commas between them")
         return text
 
 
