@@ -3,20 +3,19 @@
 ``history --follow`` uses the same ``print_stream``, and gives it a start in the past.
 """
 
-import asyncio
 import math
 import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from http import HTTPStatus
 
 import click
 
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
+from vizd.cli.followed_history import Restart, position_at, wait_for_restart
 from vizd.cli.last_events import MAX_LAST, LastEvents
-from vizd.cli.lookup import daemon_now_ms, load_node_names, read_state_without_events, resolve_time
+from vizd.cli.lookup import load_node_names, read_state_without_events, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -29,10 +28,6 @@ from vizd.client.subscription import Subscription
 
 __all__ = ["print_stream", "tail"]
 
-MAX_POSITION_ATTEMPTS = 3
-"""The most requests for a position. A request fails if the log has just deleted the window that it asks for."""
-RESTART_DELAY_S = 0.5
-"""The wait before each request for a position after a restart, so that errors or further gaps cause no busy loop."""
 NAMES_INTERVAL_S = 5.0
 """The minimum time between two requests for node names. Until then, a new node is shown by its number."""
 _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
@@ -85,17 +80,18 @@ async def print_stream(
             sys.stdout.flush()
         elif from_ms is not None:
             await _warn_if_start_is_missing(output, api, from_ms)
-            position = await _position_at(api, from_ms)
+            position = await position_at(api, from_ms)
             printer.reached_ms = from_ms
         subscription = replace(subscription, **filter_lists)
         if position is not None:
             # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
             subscription = replace(subscription, position=position, max_lag_ms=0)
         await printer.print_messages(options.subscriber(subscription), last_events)
-        # Only ``fills_restarts`` gets here. The stream itself would skip what the daemon has stored since its start.
+        # ``print_messages`` returns only with ``fills_restarts``, after a restart of the daemon.
         while True:
-            position = await _position_after_restart(options, output, printer.reached_ms)
-            subscriber = options.subscriber(replace(subscription, position=position), wait=True)
+            restart = await wait_for_restart(options, printer.reached_ms, on_retry=output.print_disconnected)
+            printer.print_restart_gap(restart)
+            subscriber = options.subscriber(replace(subscription, position=restart.position), wait=True)
             await printer.print_messages(subscriber, last_events)
 
 
@@ -137,6 +133,11 @@ class _StreamPrinter:
                     case Error():
                         raise DaemonError(f"{self._api.address.url}: {message.message}")
 
+    def print_restart_gap(self, restart: Restart) -> None:
+        """Print the gap between two logs, whose numbers of windows and events are not known."""
+        times = {"from_ms": restart.gap_from_ms, "to_ms": restart.gap_to_ms}
+        self._output.print_gap({**times, "windows": None, "events": None, "reason": "restart"})
+
     def _print_gap(self, gap: Gap) -> None:
         skips_stored_events = gap.reason in _SKIPPING_REASONS and not self._fills_restarts
         remark = "; vizctl history may have these events" if skips_stored_events else ""
@@ -170,58 +171,3 @@ async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> N
         # Only the totals at the end are needed.
         items = [item async for item in api.history(from_ms=from_ms, limit=1)]
         output.warn_if_start_is_missing(items[-1], from_ms)
-
-
-async def _position_after_restart(options: CommonOptions, output: Output, from_ms: int) -> str:
-    """Print the gap, and return the position after it. Like the stream, wait while the daemon is not available."""
-    while True:
-        await asyncio.sleep(RESTART_DELAY_S)
-        try:
-            # On an earlier connection, a daemon before 1.5.3 can still answer from the log that it has replaced.
-            async with options.api() as api:
-                return await _print_restart_gap(output, api, from_ms)
-        except DaemonError as error:
-            if not error.retryable and error.status != HTTPStatus.GONE:
-                raise
-            output.print_disconnected(Disconnected(reason=str(error), retry_s=RESTART_DELAY_S))
-
-
-async def _print_restart_gap(output: Output, api: Api, from_ms: int) -> str:
-    """Print the gap from ``from_ms`` to the next window of the new log, and return the position before that window."""
-    now_ms = await daemon_now_ms(api)
-    gap_from_ms = from_ms if 0 < from_ms <= now_ms else None
-    if from_ms > now_ms:
-        # The old log was ahead of the clock. Continue at the daemon's start, less 1 s for the window that was open.
-        stats = await api.stats()
-        from_ms = now_ms - stats["uptime_ms"] - 1_000
-    position = await _position_at(api, from_ms)
-    # With an end, the request waits for the windows that have begun and are not stored yet.
-    items = [item async for item in api.history(from_ms=from_ms, to_ms=now_ms, limit=1)]
-    starts_ms = [item["window_start"] for item in items if "events" in item]
-    to_ms = min(starts_ms, default=now_ms)
-    output.print_gap({"from_ms": gap_from_ms, "to_ms": to_ms, "windows": None, "events": None, "reason": "restart"})
-    return position
-
-
-async def _position_at(api: Api, from_ms: int) -> str:
-    """Return the position before the first window that ends after ``from_ms`` and is still in the log."""
-    for _ in range(MAX_POSITION_ATTEMPTS - 1):
-        try:
-            return await _request_position(api, from_ms)
-        except DaemonError as error:
-            if error.status != HTTPStatus.GONE:
-                raise
-    # The error of the last attempt is passed on.
-    return await _request_position(api, from_ms)
-
-
-async def _request_position(api: Api, from_ms: int) -> str:
-    stats = await api.stats()
-    if stats["oldest_event_ms"] is None:
-        # An empty log has only its present position. That is right only if the log is still empty afterwards.
-        present = await read_state_without_events(api)
-        stats = await api.stats()
-        if stats["oldest_event_ms"] is None:
-            return str(present["position"])
-    state = await read_state_without_events(api, max(from_ms, stats["oldest_event_ms"]))
-    return str(state["position"])
