@@ -68,7 +68,8 @@ DRAIN_TIMEOUT_S = STOP_LIMIT_S - 1
 """Maximum duration of the drain. What has not been sent by then is lost, and an error is logged. The last second of a
 stop is for closing the log."""
 ANSWERS_TIMEOUT_S = 7.0
-"""HTTP answers that have begun get this much of the drain: more than dashboards, but the archive keeps its time."""
+"""A stop waits for HTTP answers that have begun, until this long after its start. The limit is low because the archive
+stops later, and may need 8 s of ``DRAIN_TIMEOUT_S`` to save the open incidents."""
 
 
 class CannotStart(Exception):
@@ -135,6 +136,8 @@ class Vizd(MultiService):
         self._context = context
         self._supervisor = supervisor or SupervisorNotifier({}, reactor)
         self.is_replaced = False
+        self._is_log_final = False
+        """The daemon has drained, and no other one writes to its log."""
         self._stopped: Deferred[None] | None = None
 
         # Most parts start to listen to the log when they are created, and the log calls them in this order. A part
@@ -223,9 +226,11 @@ class Vizd(MultiService):
         )
 
     def _request_missing_windows(self, to_ms: int) -> bool:
-        # After the end of a recording, or the drain of an unshared log, no window follows that a reader could wait for.
-        is_drained = self.status.is_draining and not self._http.running and self._context.shared is None
-        return not (is_drained or self._has_recording_ended()) and self._coalescer.request_missing_windows(to_ms)
+        """Request the windows that start before ``to_ms``, and return whether a reader has to wait for them."""
+        if self._is_log_final or self._has_recording_ended():
+            # No window follows.
+            return False
+        return self._coalescer.request_missing_windows(to_ms)
 
     def _show_staleness(self) -> None:
         """Tell the clients that the daemon has become stale, or that it stores again."""
@@ -364,10 +369,8 @@ class Vizd(MultiService):
             while remaining:
                 service = remaining.pop()
                 await maybeDeferred(service.stopService)
-                # The answers of a replaced daemon continue beside the new one, whose ports must not wait for them.
-                if service is self._http and not self.is_replaced:
-                    self._stream.open_ranges.release_readers()
-                    await self._http.wait_for_answers(answers_deadline_s)
+                if service is self._http:
+                    await self._finish_answers(answers_deadline_s)
 
         try:
             await ensureDeferred(stop_in_order()).addTimeout(DRAIN_TIMEOUT_S, self._context.reactor)
@@ -378,6 +381,15 @@ class Vizd(MultiService):
         # Not the method of ``MultiService``, which would stop the children again.
         Service.stopService(self)
         _logger.info("stopped")
+
+    async def _finish_answers(self, deadline_s: float) -> None:
+        """Wait for the HTTP answers that have begun, at most until this time of the reactor. They need the log."""
+        if self.is_replaced:
+            # The process keeps running, so the answers continue. The ports of the new daemon must not wait for them.
+            return
+        self._is_log_final = self._context.shared is None
+        self._stream.open_ranges.release_readers()
+        await self._http.wait_for_answers(deadline_s)
 
     async def _drain(self) -> None:
         """Stop receiving, and then store, acknowledge and send all that has been received."""

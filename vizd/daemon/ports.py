@@ -97,8 +97,8 @@ def create_http(
     root = create_root(parts, opened_files)
     site = make_site(root, context.reactor, context.refusals, max_connections, grpc_port=lambda: ingest.port)
     tls = context.credentials.http
-    factory = site if tls is None else tls_site(site, tls, context.refusals, context.reactor)
-    return HttpService(factory, config.interface, config.port, context.reactor)
+    tls_factory = None if tls is None else tls_site(site, tls, context.refusals, context.reactor)
+    return HttpService(site, config.interface, config.port, context.reactor, tls_factory=tls_factory)
 
 
 def left_by_nodes(context: Context, select_limit: int) -> float:

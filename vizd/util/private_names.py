@@ -15,7 +15,7 @@ _CLASS_NAMES = {
     "twisted.web.http.HTTPChannel": "_log _respondToBadRequestAndDisconnect allContentReceived allHeadersReceived"
     " checkPersistence persistent requestDone totalHeadersSize",
     "twisted.web.server.Request": "_encoder _handleStar gotLength handleContentChunk parseCookies requestReceived",
-    "twisted.internet.abstract.FileDescriptor": "_writeDisconnected",
+    "twisted.internet.abstract.FileDescriptor": "startWriting",
     "twisted.internet.task.LoopingCall": "starttime",
     "twisted.protocols.tls.TLSMemoryBIOProtocol": "_handshakeDone",
     "autobahn.twisted.websocket.WebSocketServerProtocol": "_closeConnection _fail_connection onFrameBegin processData"

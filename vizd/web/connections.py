@@ -11,6 +11,8 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Protocol
 
+from twisted.internet.defer import Deferred, succeed
+
 __all__ = ["Connections", "TrackedConnection"]
 
 
@@ -21,10 +23,7 @@ class TrackedConnection(Protocol):
         """Close the connection without an answer."""
 
     def close_when_sent(self) -> None:
-        """End the connection when it has sent what is written."""
-
-    def has_sent_all(self) -> bool:
-        """Return whether ``close_when_sent`` has ended it."""
+        """End the connection when it has sent what is written, and then call ``Connections.mark_sent``."""
 
 
 class Connections:
@@ -41,6 +40,9 @@ class Connections:
         self._waiting: dict[TrackedConnection, None] = {}
         self._answering: set[TrackedConnection] = set()
         self.is_closing = False
+        self._unsent: set[TrackedConnection] = set()
+        """After ``close_all``: those that are being answered, or still have data in their write buffer."""
+        self._all_sent: Deferred[None] | None = None
 
     def __len__(self) -> int:
         return len(self._waiting) + len(self._answering)
@@ -77,14 +79,23 @@ class Connections:
     def close_all(self) -> None:
         """Set ``is_closing``. Close the waiting connections now, and each other one after its answer."""
         self.is_closing = True
+        self._unsent = {*self._waiting, *self._answering}
         for connection in list(self._waiting):
             connection.close_when_sent()
 
-    def have_sent_all(self) -> bool:
-        """Return whether ``close_all`` has ended each connection."""
-        return not self._answering and all(connection.has_sent_all() for connection in self._waiting)
+    def mark_sent(self, connection: TrackedConnection) -> None:
+        """Note that a connection has nothing left to send after ``close_all``."""
+        self._unsent.discard(connection)
+        if not self._unsent and self._all_sent is not None and not self._all_sent.called:
+            self._all_sent.callback(None)
+
+    def when_all_sent(self) -> Deferred[None]:
+        """Return a Deferred that fires when each connection has sent all, or is lost. Call ``close_all`` first."""
+        self._all_sent = Deferred() if self._unsent else succeed(None)
+        return self._all_sent
 
     def remove_connection(self, connection: TrackedConnection) -> None:
         """Remove a connection that was closed or became a WebSocket."""
         self._waiting.pop(connection, None)
         self._answering.discard(connection)
+        self.mark_sent(connection)

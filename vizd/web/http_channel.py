@@ -24,6 +24,7 @@ from vizd.util.debug_lines import DEBUG_FILTER
 from vizd.web.connections import Connections
 from vizd.web.log_text import host_of
 from vizd.web.scheduling import IterationLimit
+from vizd.web.write_buffer import call_when_sent
 
 __all__ = [
     "MAX_PARAMETERS",
@@ -138,13 +139,16 @@ class HttpConnection(HTTPChannel):
 
     def close_when_sent(self) -> None:
         """Close only the sending half. After a full close, a late request would reset it and cut off the answer."""
+        self.transport.unregisterProducer()
+        tcp_transport = self.transport
         if self.isSecure():
             self.loseConnection()  # TLS only announces the close, and waits for the client.
-        self.transport.unregisterProducer()
-        self.transport.loseWriteConnection()
+            tcp_transport = self.transport.transport
+        call_when_sent(tcp_transport, self._end_sending)
 
-    def has_sent_all(self) -> bool:
-        return bool(self.transport._writeDisconnected)
+    def _end_sending(self) -> None:
+        self.transport.loseWriteConnection()
+        self.site.connections.mark_sent(self)
 
     def release_to_websocket(self) -> None:
         """Stop counting this connection as HTTP, because it is a WebSocket now."""
@@ -239,8 +243,9 @@ class HttpConnection(HTTPChannel):
             self.close_immediately()
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
-        self.site.connections.remove_connection(self)
         super().connectionLost(reason)
+        # Last, because this can continue a stop. The answer has to be cancelled before the log is closed.
+        self.site.connections.remove_connection(self)
 
 
 class BoundedRequest(Request):

@@ -1,15 +1,17 @@
 """The HTTP port as a Twisted service."""
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, gatherResults, maybeDeferred
+from twisted.internet.defer import TimeoutError as DeferredTimeout
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IProtocolFactory
-from twisted.internet.task import deferLater
 
 from vizd.access.hosts import join_address, listen_remedy
+from vizd.web.site import HttpSite
 
 __all__ = ["HttpService"]
 
@@ -30,18 +32,21 @@ class HttpService(Service):
 
     def __init__(
         self,
-        factory: IProtocolFactory,
+        site: HttpSite,
         hosts: Sequence[str],
         port: int,
         reactor: Any,
         remedy: Callable[[OSError], str] = listen_remedy,
+        tls_factory: IProtocolFactory | None = None,
     ) -> None:
         """
         :param reactor: provides IReactorTCP and IReactorTime.
         :param remedy: returns what to change if the port cannot be opened.
+        :param tls_factory: serves the site with TLS; ``None``: the port has no TLS.
         """
         self._remedy = remedy
-        self.factory = factory
+        self._connections = site.connections
+        self.factory = tls_factory or site
         self.hosts = hosts
         self.port = port
         self._reactor = reactor
@@ -74,6 +79,6 @@ class HttpService(Service):
 
     async def wait_for_answers(self, deadline_s: float) -> None:
         """After the stop, wait until all connections have sent their answers, or until this time of the reactor."""
-        site: Any = getattr(self.factory, "wrappedFactory", self.factory)
-        while not site.connections.have_sent_all() and self._reactor.seconds() < deadline_s:
-            await deferLater(self._reactor, delay=0.01)
+        remaining_s = max(0, deadline_s - self._reactor.seconds())
+        with suppress(DeferredTimeout):
+            await self._connections.when_all_sent().addTimeout(remaining_s, self._reactor)

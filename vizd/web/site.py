@@ -25,7 +25,7 @@ from vizd.web.log_text import host_of
 from vizd.web.request_headers import accepts_gzip
 from vizd.web.scheduling import IterationLimit
 
-__all__ = ["Root", "make_site", "with_gzip"]
+__all__ = ["HttpSite", "Root", "make_site", "with_gzip"]
 
 _logger = Logger("vizd.site")
 
@@ -124,7 +124,7 @@ class Root(Resource):
         return self._not_found
 
 
-class _Site(Site):
+class HttpSite(Site):
     """The factory of HTTP connections. ``http_channel.SharedLimits`` describes the attributes that they use."""
 
     # Twisted need not log the start and the stop, because the daemon does.
@@ -178,7 +178,7 @@ def make_site(
     refusals: Counter[str] | None = None,
     max_connections: Callable[[], int] = lambda: SPARE_CONNECTIONS,
     grpc_port: Callable[[], int] | None = None,
-) -> Site:
+) -> HttpSite:
     """Return the factory of HTTP connections.
 
     :param refusals: by reason; counts requests that are refused before they reach an endpoint.
@@ -187,4 +187,4 @@ def make_site(
     """
     if refusals is None:
         refusals = Counter()
-    return _Site(root, reactor, refusals, max_connections, grpc_port)
+    return HttpSite(root, reactor, refusals, max_connections, grpc_port)
