@@ -116,6 +116,19 @@ class OpenConnectionTests(SharedCase):
         cert, key = self.authority.signed("127.0.0.1")
         self.check_sigterm(self.start(f"--tls-cert={cert}", f"--tls-key={key}"))
 
+    def test_a_client_that_confirms_the_end_of_tls_causes_no_error(self) -> None:
+        self.authority = Authority(Path(self.mktemp()).absolute())
+        cert, key = self.authority.signed("127.0.0.1")
+        daemon = self.start(f"--tls-cert={cert}", f"--tls-key={key}", f"--redis-url={self.redis().url}")
+        kept = self.idle_connection(daemon)
+        # Unlike after SIGTERM, the process surely still runs when the client answers.
+        self.replace_log(daemon)
+        self.assertEqual(kept.recv(1), b"")
+        self.assertEqual(kept.unwrap().recv(1), b"")
+        self.idle_connection(daemon)
+        self.assertEqual(daemon.end(), 0)
+        self.assertEqual([line for line in daemon.lines if " critical " in line], [])
+
     def test_a_client_that_does_not_read_delays_the_end_only_until_the_timeout(self) -> None:
         daemon = self.start(prelude=IMPATIENT)
         connection, start = self.begin_history(daemon)

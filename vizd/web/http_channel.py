@@ -147,7 +147,10 @@ class HttpConnection(HTTPChannel):
         call_when_sent(tcp_transport, self._end_sending)
 
     def _end_sending(self) -> None:
-        self.transport.loseWriteConnection()
+        # TLS has announced the end itself. If its socket were half-closed, the client's close_notify would make Twisted
+        # drop the connection in the middle of a TLS call, which then fails.
+        if not self.isSecure():
+            self.transport.loseWriteConnection()
         self.site.connections.mark_sent(self)
 
     def release_to_websocket(self) -> None:
