@@ -389,7 +389,14 @@ class Vizd(MultiService):
             return
         self._is_log_final = self._context.shared is None
         self._stream.open_ranges.release_readers()
-        await self._http.wait_for_answers(deadline_s)
+        aborted_count = await self._http.wait_for_answers(deadline_s)
+        if aborted_count:
+            _logger.warn(
+                "aborted {count} HTTP {answers}, because a stop waits only {timeout_s:g} s",
+                count=aborted_count,
+                answers="answer" if aborted_count == 1 else "answers",
+                timeout_s=ANSWERS_TIMEOUT_S,
+            )
 
     async def _drain(self) -> None:
         """Stop receiving, and then store, acknowledge and send all that has been received."""

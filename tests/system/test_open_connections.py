@@ -106,7 +106,7 @@ class OpenConnectionTests(SharedCase):
         self.check_whole_history(answered, start)
         self.assertEqual(daemon.wait(), 0)
         self.assertEqual(read_to_end(unread), b"")
-        self.assertEqual([line for line in daemon.lines if re.search(" (error|critical) ", line)], [])
+        self.assertEqual([line for line in daemon.lines if re.search(" (error|critical|aborted) ", line)], [])
 
     def test_sigterm_closes_waiting_connections_and_finishes_an_answer(self) -> None:
         self.check_sigterm(self.start(f"--data-dir={Path(self.mktemp()).absolute()}"))
@@ -132,7 +132,9 @@ class OpenConnectionTests(SharedCase):
     def test_a_client_that_does_not_read_delays_the_end_only_until_the_timeout(self) -> None:
         daemon = self.start(prelude=IMPATIENT)
         connection, start = self.begin_history(daemon)
+        self.idle_connection(daemon)
         self.assertEqual(daemon.end(), 0)
+        self.assertEqual(sum("aborted 1 HTTP answer," in line for line in daemon.lines), 1)
         self.assertFalse(daemon.has_said("finish"), daemon.lines)
         self.assertNotIn(b"total_events", start + read_to_end(connection))
 

@@ -89,6 +89,11 @@ class Connections:
         if not self._unsent and self._all_sent is not None and not self._all_sent.called:
             self._all_sent.callback(None)
 
+    @property
+    def unsent_count(self) -> int:
+        """The number of connections for which ``when_all_sent`` still waits."""
+        return len(self._unsent)
+
     def when_all_sent(self) -> Deferred[None]:
         """Return a Deferred that fires when each connection has sent all, or is lost. Call ``close_all`` first."""
         self._all_sent = Deferred() if self._unsent else succeed(None)

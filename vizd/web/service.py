@@ -77,8 +77,12 @@ class HttpService(Service):
         self._listening = []
         return gatherResults([maybeDeferred(port.stopListening) for port in ports])
 
-    async def wait_for_answers(self, deadline_s: float) -> None:
-        """After the stop, wait until all connections have sent their answers, or until this time of the reactor."""
+    async def wait_for_answers(self, deadline_s: float) -> int:
+        """After the stop, wait until all connections have sent their answers, or until this time of the reactor.
+
+        :returns: the number of answers that are not complete.
+        """
         remaining_s = max(0, deadline_s - self._reactor.seconds())
         with suppress(DeferredTimeout):
             await self._connections.when_all_sent().addTimeout(remaining_s, self._reactor)
+        return self._connections.unsent_count
