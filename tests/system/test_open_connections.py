@@ -1,7 +1,9 @@
 """What happens to open HTTP connections when a daemon stops, or replaces its log."""
 
+import contextlib
 import http.client
 import json
+import os
 import re
 import signal
 import socket
@@ -16,6 +18,7 @@ from tests.support.web.memory_http import Answer
 from tests.support.web.port_case import UPGRADE
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher
+from vizd.wire.vizd_pb2 import VizEvent
 
 EVENTS = 60_000
 """Their history has about 7 MB. The buffers of a connection take at most 4 MiB of it."""
@@ -38,6 +41,15 @@ def read_answer(connection: socket.socket) -> tuple[int, bytes]:
 def read_to_end(connection: socket.socket) -> bytes:
     with connection.makefile("rb") as received:
         return received.read()
+
+
+def has_open(daemon: Daemon, file: Path) -> bool:
+    for descriptor in Path(f"/proc/{daemon.process.pid}/fd").iterdir():
+        # It may have been closed since it was listed.
+        with contextlib.suppress(FileNotFoundError):
+            if descriptor.samefile(file):
+                return True
+    return False
 
 
 class OpenConnectionTests(SharedCase):
@@ -179,6 +191,29 @@ class OpenConnectionTests(SharedCase):
         self.assertEqual(daemon.get("/api/history")[1]["total_events"], 0)
         self.check_whole_history(answered, start)
         self.assertFalse(daemon.has_said("finish"), daemon.lines)
+
+    def test_a_replaced_log_finishes_the_download_of_an_archived_file_and_closes_it(self) -> None:
+        archive = Path(self.mktemp()).absolute()
+        daemon = self.start(f"--incident-dir={archive}")
+        # Two leaders in one term are an incident at once.
+        publisher = daemon.publisher()
+        self.addCleanup(publisher.close)
+        publisher.send(VizEvent(raft={"shard": 1, "term": 1, "leader_elected": {"node": node}}) for node in (1, 2))
+        daemon.wait_until(lambda: daemon.get("/api/incidents")[1]["incidents"])
+        daemon.end()
+        [file] = archive.glob("*two-leaders*.begin.vizd")
+        daemon = self.start(f"--redis-url={self.redis().url}", f"--incident-dir={archive}")
+        daemon.wait_until(lambda: daemon.get("/api/incidents?from=0")[1]["incidents"])
+        os.truncate(file, 10_000_000)
+
+        connection = self.dial(daemon)
+        connection.sendall(request(f"/api/incidents/{file.name.removesuffix('.begin.vizd')}/file?part=begin"))
+        response = http.client.HTTPResponse(connection)
+        response.begin()
+        self.assertTrue(has_open(daemon, file))
+        self.replace_log(daemon)
+        self.assertEqual(len(response.read()), 10_000_000)
+        daemon.wait_until(lambda: not has_open(daemon, file))
 
     def test_a_late_request_does_not_cut_off_an_answer_that_waits_in_the_kernel(self) -> None:
         daemon = self.start(f"--redis-url={self.redis().url}", "--log-level=debug")

@@ -135,7 +135,7 @@ class OpenedFiles(Service):
     async def _load(self, entry: Entry, part: str) -> ServedFile:
         directory = self.archive.disk.directory
         try:
-            content = await self.archive.disk.run(partial(directory.read_part, entry.name, part, MAX_FILE_BYTES))
+            content = await self.archive.disk.read(partial(directory.read_part, entry.name, part, MAX_FILE_BYTES))
             file = await self._open_file(content)
         except (OSError, ValueError) as why:
             raise report_unreadable(self.archive, entry, part, why) from None

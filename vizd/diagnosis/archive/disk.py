@@ -39,6 +39,7 @@ class Disk:
         self.is_hanging = False
         self._start_thread = start_thread
         self._thread: IWorkerThread | None = None
+        self._is_stopped = False
         self._jobs = HangDetector()
         self._start_deadline_s = 0.0
 
@@ -49,6 +50,7 @@ class Disk:
 
     async def stop(self) -> None:
         """Wait for all jobs, let another daemon write to the directory, and stop the thread."""
+        self._is_stopped = True
         # This also waits for all earlier jobs, so that stopping the thread does not block the reactor.
         await self.run(self.directory.release)
         self._started_thread().stop()
@@ -65,6 +67,22 @@ class Disk:
 
         self._jobs.begin_job()
         return thread.run(run_and_count)
+
+    def read(self, job: Callable[[], T]) -> Deferred[T]:
+        """Like ``run``, for a job of an HTTP answer, which changes no file. It also works after ``stop``.
+
+        The answers of a daemon continue when a new one replaces it. Each has one job at a time, so the limits on
+        requests also limit the threads that are started here.
+        """
+        if not self._is_stopped:
+            return self.run(job)
+        thread = self._start_thread()
+        # The caller may cancel ``result``. If that ended ``running``, the stop of the thread would block the reactor.
+        result: Deferred[T] = Deferred()
+        running = thread.run(job)
+        running.addCallbacks(result.callback, result.errback)
+        running.addCallback(lambda _: thread.stop())
+        return result
 
     def run_at_start(self, job: Callable[[], T]) -> Deferred[T]:
         """Like ``run``, but block for the result, until ``START_WAIT_S`` after ``start`` at most."""

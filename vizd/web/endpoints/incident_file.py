@@ -187,18 +187,18 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         return log_lacks_start and archive_is_complete
 
     async def _copy_file(self, request: Request, archive: Archive, entry: Entry, part: str) -> None:
-        """Write a file of the archive. Each file operation runs in the archive's thread."""
+        """Write a file of the archive. No file operation runs in the reactor's thread."""
         paced = PacedResponse(request, self.parts.read_scheduler)
         try:
-            file = await archive.disk.run(lambda: archive.disk.directory.part_path(entry.name, part).open("rb"))
+            file = await archive.disk.read(lambda: archive.disk.directory.part_path(entry.name, part).open("rb"))
         except OSError as why:
             refusal = report_unreadable(archive, entry, part, why)
             paced.finish(self.send_refusal(request, refusal))
             return
         try:
-            while piece := await archive.disk.run(partial(file.read, _PIECE_BYTES)):
+            while piece := await archive.disk.read(partial(file.read, _PIECE_BYTES)):
                 paced.write(piece)
                 await paced.wait_until_ready()
         finally:
-            archive.disk.run(file.close)
+            archive.disk.read(file.close)
         paced.finish()
