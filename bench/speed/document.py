@@ -151,15 +151,9 @@ def with_figures(readme: str, record: Record) -> str:
 
 
 def _headline_text(headline: _Headline, values: Sequence[float]) -> str:
-    """Return the rounded median of the values of the rounds, and their range."""
-
-    def rounded(value: float) -> str:
-        return headline.number.format(round(value, headline.digits))
-
-    figure = f"about {rounded(median(values))} {headline.unit}"
-    if len(values) == 1:
-        return f"{figure} (one round)"
-    return f"{figure} (median of {len(values)} runs, from {rounded(min(values))} to {rounded(max(values))})"
+    """Return the rounded median of the values of the rounds. Only the manual has their range."""
+    rounded = round(median(values), headline.digits)
+    return f"about {headline.number.format(rounded)} {headline.unit}"
 
 
 def results_text(record: Record) -> str:

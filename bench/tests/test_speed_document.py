@@ -55,14 +55,14 @@ class DocumentTests(SynchronousTestCase):
         readme = (ROOT / "README.md").read_text()
         self.assertEqual(with_figures(readme, stored), readme)
 
-    def test_the_readme_has_the_rounded_median_and_the_range_of_the_rounds(self) -> None:
+    def test_the_readme_has_the_rounded_median_of_the_rounds(self) -> None:
         rows = [
             Row("saturated", "", "", 1.0, by_round=(1_234.0, 9_876.0, 4_400.0)),
             Row("quiet", "", "", 1.0, by_round=(0.999,)),
         ]
         readme = with_figures((ROOT / "README.md").read_text(), {"any": Measured("", "", "", 0, rows)})
-        self.assertIn("about 4,000 events/s (median of 3 runs, from 1,000 to 10,000)", readme)
-        self.assertIn("about 99.9% of a core (one round)", readme)
+        self.assertIn("about 4,000 events/s<!--end-->", readme)
+        self.assertIn("about 99.9% of a core<!--end-->", readme)
 
     def test_the_readme_has_the_ratio_of_sending(self) -> None:
         for ratio, text in ((9.876, "9.88"), (None, "not measured")):

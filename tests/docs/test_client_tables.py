@@ -48,15 +48,21 @@ def field_types(owner: type) -> dict[str, str]:
     return {name: type_text(annotation) for name, annotation in get_type_hints(owner).items()}
 
 
+def parameters_text(method: Any) -> str:
+    """Return the signature of a method without ``self``, types and defaults. It keeps the ``*`` before keywords."""
+    _self, *parameters = inspect.signature(method).parameters.values()
+    bare = [inspect.Parameter(parameter.name, parameter.kind) for parameter in parameters]
+    return str(inspect.Signature(bare))
+
+
 def public_members(owner: type) -> set[str]:
-    """Return the public methods with their parameters, such as ``resume(catch_up)``, and the public properties."""
+    """Return the public methods with their parameters, such as ``resume(*, catch_up)``, and the properties."""
     members = set()
     for name, member in vars(owner).items():
         if name.startswith("_"):
             continue
         if inspect.isfunction(member):
-            _self, *parameters = inspect.signature(member).parameters
-            members.add(f"{name}({', '.join(parameters)})")
+            members.add(f"{name}{parameters_text(member)}")
         else:
             members.add(name)
     return members

@@ -27,7 +27,7 @@ __all__ = ["Api"]
 MAX_ANSWER_BYTES = 256 * 1024 * 1024
 """The maximum size of an answer that is read as a whole. Histories and files are read in pieces, and have none."""
 MAX_LINE_BYTES = 64 * 1024 * 1024
-"""The maximum size of a line of a history. A line has one window, and the daemon's windows have at most a few MiB."""
+"""The maximum size of a line of a history. A line has one window, and the daemon's windows have at most 1 MiB."""
 _OLDER_INCIDENT_DEFAULTS = {"impact": None, "archived": False}
 """The fields of an incident that older daemons do not send."""
 

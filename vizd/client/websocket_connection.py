@@ -24,7 +24,7 @@ __all__ = [
 ]
 
 MAX_MESSAGE_BYTES = 16 * 1024 * 1024
-"""The largest message that a client accepts. The daemon's batches have at most a few MiB."""
+"""The largest message that a client accepts. The daemon sends at most 1 MiB. The rest is room for other versions."""
 MAX_WAITING_MESSAGES = 16
 """At this many waiting messages, the client stops reading. The daemon sees a lag only when the sockets are full too."""
 CLOSE_WITHIN_S = 2.0
