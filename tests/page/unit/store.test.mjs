@@ -206,3 +206,12 @@ test("a move that both the stream and the history have is listed once", () => {
     phases,
   );
 });
+
+test("the newest events of a forgotten node are dropped, but not those of the next node with its number", () => {
+  const of = store();
+  const swim = (publisher, kind, ts) => ({ ts, node: publisher, event: { type: "Swim", data: { node: 3, kind } } });
+  const events = [swim(1, "Alive", BASE), swim(2, "Suspect", BASE), swim(1, "Confirm", BASE + 200)];
+  of.applyBatch({ data: { window_start: BASE, window_end: BASE + 200, events } });
+  of.applyStatuses({ change: 1, statuses: [{ ...node(1, "dead", BASE + 100), state: "forgotten" }] });
+  assert.deepEqual([...of.newestEvents.keys()], ["Swim/Suspect", "Swim/Confirm"]);
+});

@@ -35,6 +35,9 @@ export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"
  * @property {number} [oldestAt] the start of the buffer. Before it, no node has a verdict.
  */
 
+/** Whether there are nodes, and none reports its storage. Any such measurement is then one of a former member. */
+export const areAllWatched = (nodes) => nodes.length > 0 && nodes.every((node) => node.isWatched);
+
 /**
  * Return the `nodes` and `shards` at the time `at`. `byNode` also has former members, and `name(id)` returns a label.
  * @param {Sources} sources

@@ -2,7 +2,7 @@
  * Everything that the page knows of the cluster, built from the daemon's messages. Pure: no socket, document or clock.
  */
 import { EVENT_TYPES } from "../text/event-texts.js";
-import { ClusterHistory } from "./cluster-history.js";
+import { ClusterHistory, FORGOTTEN } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
 import { Incidents } from "./known-incidents.js";
 import { mean, sum } from "./lists.js";
@@ -53,7 +53,10 @@ export class Store {
   /** Apply an answer of `/api/cluster` with the statuses that have changed since `this.change`. */
   applyStatuses({ change, statuses, truncated = false }) {
     if (truncated) this.clusterHistory.hasGap = true;
-    for (const status of statuses) this.clusterHistory.addStatus(status);
+    for (const status of statuses) {
+      this.clusterHistory.addStatus(status);
+      if (status.state === FORGOTTEN && "node" in status) this.#dropNewestEvents(status.node, status.changed_ms);
+    }
     this.change = change;
   }
 
@@ -110,6 +113,13 @@ export class Store {
       engineWrites: rateOf("engineWrites"),
       writes: writes.length ? sum(writes) : NaN,
     };
+  }
+
+  /** The events of a forgotten node must not appear under the name of the next node with its number. */
+  #dropNewestEvents(node, forgottenAt) {
+    for (const [key, { event, at }] of this.newestEvents) {
+      if (event.node === node && at <= forgottenAt) this.newestEvents.delete(key);
+    }
   }
 
   #noteIfNewest(event, at) {

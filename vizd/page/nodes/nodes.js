@@ -4,6 +4,7 @@
  */
 import { endOf } from "../data/incidents.js";
 import { MEASURES, rateFields, shownMeasure } from "../data/measures.js";
+import { areAllWatched } from "../data/model.js";
 import { partitionLine, sidesOf } from "../data/partition.js";
 import { formatClock } from "../text/clocks.js";
 import { shortWritesPieces } from "../text/counts.js";
@@ -86,7 +87,8 @@ export class Nodes {
     const plot = plotOf(page);
     const sides = sidesOf(page);
     const layout = this.#layOut(model, sides);
-    const offered = Object.keys(MEASURES).filter((field) => page.store.series.reported.has(field));
+    const reported = Object.keys(MEASURES).filter((field) => page.store.series.reported.has(field));
+    const offered = areAllWatched(model.nodes) ? reported.filter((field) => !MEASURES[field].isOfStorage) : reported;
     const hasWatched = model.nodes.some((node) => node.isWatched);
     const field = shownMeasure(offered, page.measure, page.incident, hasWatched);
     this.#plot = plot;

@@ -3,6 +3,7 @@
  * changes, and the measurements nearest to a limit.
  */
 import { endOf } from "../data/incidents.js";
+import { areAllWatched } from "../data/model.js";
 import { formatClock } from "../text/clocks.js";
 import { formatCount, formatRate } from "../text/numbers.js";
 import { add, element, onClick, part, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
@@ -48,19 +49,20 @@ export class CalmStory {
     setText(this.all, `Show all ${formatCount(total)}`);
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, { isFull: true });
     setText(this.none, this.#noneText(model.at, ended.length > 0));
-    this.#drawStored(model.at);
+    this.#drawStored(model);
     this.stream.draw(model);
     this.days.draw();
     this.changes.draw(model);
     this.limits.draw(model);
   }
 
-  #drawStored(at) {
+  #drawStored(/** @type {Model} */ { at, nodes }) {
     const { store, isStale, summary } = this.page;
     const rates = store.storedRates(at);
     // Fsyncs only stand in for writes that the nodes do not count.
     if (rates.engineWrites >= 0) rates.fsyncs = NaN;
-    const known = isStale || !summary ? [] : Object.keys(STORED).filter((field) => !Number.isNaN(rates[field]));
+    const fields = areAllWatched(nodes) ? ["writes"] : Object.keys(STORED);
+    const known = isStale || !summary ? [] : fields.filter((field) => !Number.isNaN(rates[field]));
     setHidden(this.stored.root, !known.length);
     const createRow = () => element("p.stored", [element("b"), element("span")]);
     showEach(this.stored.body, known, createRow, (row, field) =>
