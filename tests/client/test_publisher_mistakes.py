@@ -3,6 +3,7 @@
 from tests.support.events.protobuf import alive
 from tests.support.grpc.scripted_peer import PATIENCE_S, QUICK, PeerTestCase
 from vizd.client.publisher import Publisher
+from vizd.client.thread import PublisherThread
 
 
 class OrderOfCallsTests(PeerTestCase):
@@ -28,8 +29,18 @@ class OrderOfCallsTests(PeerTestCase):
 
     def test_a_start_after_close_is_named_once(self) -> None:
         self.assertIn(
-            "start() was called after close()", self.only_warning("start", "close", "start", "start", "close")
+            "after close() or cancel() are dropped", self.only_warning("start", "close", "start", "start", "close")
         )
+
+    def test_flush_names_events_after_close(self) -> None:
+        self.assertIn("after close() or cancel() are dropped", self.only_warning("start", "close", "flush"))
+
+    def test_a_shared_thread_that_was_stopped_too_early_is_named(self) -> None:
+        thread = PublisherThread()
+        self.node = Publisher(self.converse().target, 1, "node-1", thread=thread)
+        self.node.start()
+        thread.stop()
+        self.assertIn("the PublisherThread was stopped", self.only_warning("flush", "close"))
 
     def test_events_before_the_start_are_stored_without_a_warning(self) -> None:
         with self.assertNoLogs("vizd.client", "WARNING"):

@@ -137,6 +137,45 @@ class SignalTests(PeerTestCase):
         self.assertIn("waits for the token function", error)
         self.assertNotIn("signal", error)
 
+    def give_up_closing(self, publisher: Publisher) -> None:
+        """Start a publisher with one event, and close it while its thread waits for the lock of the log handler."""
+        publisher.emit(alive(1))
+        shortened = self.patch(publisher_module, "_OVERTIME_S", 0.05)
+        with self.lines.lock:
+            publisher.start()
+            self.assertTrue(self.lines.is_needed.wait(PATIENCE_S))
+            self.assertFalse(publisher.close(0))
+        shortened.restore()
+
+    def test_a_further_close_sends_what_a_late_one_has_left(self) -> None:
+        threads = SimpleQueue()
+        is_available = False
+
+        def token() -> str:
+            threads.put(threading.current_thread())
+            if not is_available:
+                raise ValueError("no token yet")
+            return "secret"
+
+        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", 0)
+        peer = self.converse()
+        publisher = self.create(peer.target, token=token)
+        self.give_up_closing(publisher)
+        thread = threads.get(timeout=PATIENCE_S)
+        thread.join(PATIENCE_S)
+        self.assertFalse(thread.is_alive())
+        is_available = True
+        self.assertTrue(publisher.close(PATIENCE_S))
+        self.assertEqual((peer.stored, publisher.connected), ([alive(1)], False))
+
+    def test_the_stop_of_a_shared_thread_waits_for_a_late_close(self) -> None:
+        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        peer = self.converse()
+        thread = PublisherThread()
+        self.give_up_closing(self.create(peer.target, thread=thread))
+        thread.stop()
+        self.assertEqual(peer.stored, [alive(1)])
+
     def test_all_buffered_events_are_sent_wherever_a_handler_raises_in_emit(self) -> None:
         for max_buffered_events in (100, 2):
             peer = self.converse()

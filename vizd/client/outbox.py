@@ -35,6 +35,7 @@ class Outbox:
     """A ``SendBuffer`` with a lock. Methods are for the event loop only, unless their docstring allows any thread.
 
     :ivar wake: set when the sender has to look at the outbox again. The sender clears it.
+    :ivar has_refused_events: events were added after ``close``.
     """
 
     def __init__(self, buffer: SendBuffer, call_soon: Callable[[Callable[[], object]], object]) -> None:
@@ -42,12 +43,17 @@ class Outbox:
         :param buffer: from now on only used through this object.
         :param call_soon: calls a function on the event loop, from any thread.
         """
-        self.wake = asyncio.Event()
         self._buffer = buffer
         self._buffer.limit_event_bytes(DEFAULT_MAX_MESSAGE_BYTES - ENVELOPE_BYTES, instead=EMPTY_EVENT)
         self._newest = NewestTransitions()
-        self._call_soon = call_soon
         self._closed = False
+        self.has_refused_events = False
+        self.use_loop(call_soon)
+
+    def use_loop(self, call_soon: Callable[[Callable[[], object]], object]) -> None:
+        """Serve the event loop of ``call_soon`` from now on; from any thread. No earlier loop may still wait here."""
+        self._call_soon = call_soon
+        self.wake = asyncio.Event()
         self._progress = asyncio.Event()
         """Set after each answer of the daemon."""
 
@@ -59,6 +65,7 @@ class Outbox:
             if self._closed:
                 for _, event_class in events:
                     buffer.refuse(event_class)
+                    self.has_refused_events = True
             else:
                 for event, event_class in events:
                     buffer.add(event, event_class)

@@ -50,12 +50,15 @@ MAX_BUFFERED_EVENTS = 100_000
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Bounds the memory if events are unusually large. Otherwise the number of events is reached first."""
 _OVERTIME_S = 1.5
-"""The thread itself observes the timeout of ``flush`` and ``close``, and may then need a second to end the stream. So
-the caller waits this much longer than the timeout, and once more as long, before it takes the thread for blocked."""
+"""The thread observes the timeout of ``flush`` and ``close`` itself, and may then need a second to end the stream. So
+its result is overdue only this long after the timeout. After twice this time, the thread counts as blocked."""
 _MIN_LATE_FLUSH_S = 1.5
-"""If ``close`` has given up on a blocked thread, the flush gets at least this time once the thread continues. Nobody
-waits for it any more, and a program that has left its signal handler can still call ``close`` with a longer timeout."""
+"""A *late close* is one that the thread completes alone, after ``close`` has given up on it. Nobody waits for it, so
+its flush gets at least the time to connect and send."""
 _SIGNAL_ADVICE = "In a signal handler, only set a flag, and call flush or close after the handler has returned"
+_NOT_STARTED = "no event is sent, because start() was not called: call it before flush() or close()"
+_CLOSED = "all events after close() or cancel() are dropped, even after another start(): create a new Publisher"
+_THREAD_STOPPED = "events are not sent, because the PublisherThread was stopped: stop it only after close()"
 
 _log = logging.getLogger("vizd.client")
 
@@ -159,7 +162,7 @@ class Publisher:
         self._log = log
         self._node_name = node_name
         self._is_closed = False
-        self._has_warned_of_misuse = False
+        self._warnings: set[str] = set()
         self._disk_probe = DiskProbe(node, self.emit, now_ms)
         self._running: Future[None] | None = None
         """The call of ``Sender.run``; ``None`` before ``start``."""
@@ -173,10 +176,8 @@ class Publisher:
 
         :raises RuntimeError: the thread was stopped, or the call is from that thread.
         """
-        if self._is_closed or self._late_close is not None:
-            self._warn_of_misuse(
-                "start() was called after close(), so all new events are dropped: create a new Publisher"
-            )
+        if self._is_closed:
+            self._warn_once(_CLOSED)
         if self._running is None:
             self._thread.start()
             self._running = self._thread.submit(self._sender.run())
@@ -241,9 +242,7 @@ class Publisher:
         if self._is_emit_interrupted:
             self._log.error("can't flush or close: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
             return False
-        # This call replaces a late close that has not ended, so that its own timeout counts.
-        if self._is_running and self._late_close is not None and self._late_close.cancel():
-            self._late_close = None
+        self._take_over_late_close()
         try:
             flushed = self._run_on_thread(self.wait_closed, timeout_s)
         except _ThreadBlocked:
@@ -258,6 +257,7 @@ class Publisher:
     def cancel(self) -> None:
         """Abort the stream, as a lost connection does, and send nothing more. This does not wait."""
         self._end_emitting()
+        self._late_close = None
         # In the child of a fork, the future and its lock belong to a thread that does not exist.
         if self._running is not None and self._thread.runs:
             self._running.cancel()
@@ -267,14 +267,20 @@ class Publisher:
         self._disk_probe.stop()
         self._outbox.close()
 
-    def _warn_if_not_started(self) -> None:
-        if self._running is None and not self._outbox.is_empty:
-            self._warn_of_misuse("no event is sent, because start() was not called: call it before flush() or close()")
+    def _warn_if_unsendable(self) -> None:
+        """Name the cause if events are not sent because of the order of the program's calls."""
+        if self._outbox.has_refused_events and self._is_closed:
+            self._warn_once(_CLOSED)
+        elif self._outbox.is_empty:
+            return
+        elif self._running is None:
+            self._warn_once(_NOT_STARTED)
+        elif self._thread.is_stopped and not self._is_closed:
+            self._warn_once(_THREAD_STOPPED)
 
-    def _warn_of_misuse(self, text: str) -> None:
-        """Log only the first mistake, because a program may repeat it in a loop."""
-        if not self._has_warned_of_misuse:
-            self._has_warned_of_misuse = True
+    def _warn_once(self, text: str) -> None:
+        if text not in self._warnings:
+            self._warnings.add(text)
             self._log.warning("%s: %s", self._node_name, text)
 
     def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
@@ -282,7 +288,7 @@ class Publisher:
 
         :raises _ThreadBlocked: the thread has not answered.
         """
-        self._warn_if_not_started()
+        self._warn_if_unsendable()
         if not self._is_running:
             return self._outbox.is_empty
         if self._late_close is not None and self._late_close.done():
@@ -306,20 +312,49 @@ class Publisher:
 
     def _close_late(self, timeout_s: float) -> None:
         """Let the thread flush and close the publisher as soon as it continues. This does not wait."""
+        # ``_take_over_late_close`` may replace the thread before the callback runs.
+        own_thread = self._thread if self._owns_thread else None
 
-        def stop_thread(closing: "Future[bool]") -> None:
-            if self._owns_thread and not closing.cancelled():
-                self._thread.stop()
+        def finish(closing: "Future[bool]") -> None:
+            if closing.cancelled():
+                return
+            if own_thread is not None:
+                own_thread.stop()
+            if not self._outbox.is_empty:
+                self._log.warning("%s: closed with unsent events: call close() again to send them", self._node_name)
 
-        flush_s = max(timeout_s, _MIN_LATE_FLUSH_S)
-        self._late_close = self._thread.submit(self.wait_closed(flush_s))
-        self._late_close.add_done_callback(stop_thread)
+        self._is_closed = True
+        self._late_close = self._thread.submit(self.wait_closed(max(timeout_s, _MIN_LATE_FLUSH_S)))
+        self._late_close.add_done_callback(finish)
+        self._thread.delay_stop(self._late_close)
+
+    def _take_over_late_close(self) -> None:
+        """Let a further ``close`` send what a late one has not, as a program expects after its signal handler."""
+        late_close = self._late_close
+        if late_close is None or self._thread.is_inherited or holds_fork_lock():
+            return
+        is_cancelled = late_close.cancel()
+        if is_cancelled:
+            self._late_close = None
+        elif not self._outbox.is_empty:
+            self._late_close = None
+            self._send_on_new_thread()
+
+    def _send_on_new_thread(self) -> None:
+        """Connect again after a late close, whose thread may have ended. New events are still dropped."""
+        self._thread = PublisherThread("vizd-publisher-closing")
+        self._owns_thread = True
+        self._outbox.use_loop(self._thread.call_soon)
+        self._sender.reopen()
+        self._thread.start()
+        self._running = self._thread.submit(self._sender.run())
 
     def _log_blocked(self, effect: str) -> None:
         if self._sender.is_reading_token:
-            self._log.error("%s: the publisher's thread waits for the token function, which has to be quick", effect)
+            cause = "waits for the token function, which has to be quick"
         else:
-            self._log.error("%s: the publisher's thread is blocked, as by a log handler. %s", effect, _SIGNAL_ADVICE)
+            cause = f"is blocked, as by a log handler that is slow or was interrupted. {_SIGNAL_ADVICE}"
+        self._log.error("%s: %s: the publisher's thread %s", self._node_name, effect, cause)
 
     @property
     def _has_lost_events(self) -> bool:
@@ -339,7 +374,8 @@ class Publisher:
 
     async def wait_flushed(self, timeout_s: float) -> bool:
         """The same as ``flush``, for code on the event loop of the publisher's thread."""
-        self._warn_if_not_started()
+        if self._running is None:
+            self._warn_if_unsendable()
         return await self._sender.wait_unless_stopped(self._outbox.flushed(), timeout_s)
 
     async def wait_received(self) -> bool:
@@ -349,7 +385,8 @@ class Publisher:
         With ``StreamTiming.confirms`` the daemon answers immediately, otherwise with the next ack. For code on the
         event loop of the publisher's thread.
         """
-        self._warn_if_not_started()
+        if self._running is None:
+            self._warn_if_unsendable()
         return await self._sender.wait_unless_stopped(self._outbox.received())
 
     async def wait_closed(self, timeout_s: float) -> bool:

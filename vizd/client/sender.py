@@ -116,6 +116,11 @@ class Sender:
             self._task.cancel()
             await asyncio.wait([self._task])
 
+    def reopen(self) -> None:
+        """Allow a further ``run`` after ``close`` has ended, on any event loop."""
+        self._closing = False
+        self._task = None
+
     async def run(self) -> None:
         """Run one stream after the other, until ``close``, or until another process replaces this one."""
         self._task = asyncio.current_task()

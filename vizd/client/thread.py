@@ -60,6 +60,10 @@ class PublisherThread:
         self._early_callbacks: list[Callable[[], object]] = []
         """Those from before the start. A publisher adds one when its first batch begins, and one when it is full."""
         self._ended = threading.Event()
+        self._is_stopping = False
+        self._started_pid: int | None = None
+        self._delaying_stop: set[Future[Any]] = set()
+        """The calls that ``stop`` lets finish; at most one of each publisher."""
 
     def start(self) -> None:
         """Start the thread. Further calls have no effect.
@@ -81,6 +85,7 @@ class PublisherThread:
                 self._loop.call_soon(callback)
             self._early_callbacks.clear()
             self._thread = threading.Thread(target=self._run, name=self._name, daemon=True)
+            self._started_pid = os.getpid()
             self._thread.start()
 
     def stop(self) -> None:
@@ -90,9 +95,34 @@ class PublisherThread:
                 self._ended.set()
         # The child of a fork has no thread. A caller that holds the lock blocks the tasks, so they are left running.
         if self.runs and not holds_fork_lock():
-            self.call_soon(self._loop.stop)
+            self.call_soon(self._stop_loop)
             if threading.current_thread() is not self._thread:
                 self._ended.wait(_MAX_END_S)
+
+    def delay_stop(self, future: "Future[Any]") -> None:
+        """Let a call of ``submit`` finish even if ``stop`` is called meanwhile. The call needs a timeout of its own."""
+        self._delaying_stop.add(future)
+        future.add_done_callback(self._delaying_stop.discard)
+
+    def _stop_loop(self) -> None:
+        # A copy, because other threads change the set.
+        unfinished = [future for future in self._delaying_stop.copy() if not future.done()]
+        if unfinished:
+            unfinished[0].add_done_callback(lambda _: self.call_soon(self._stop_loop))
+        elif not self._is_stopping:
+            # A second stop of the loop would interrupt the cancellation of its tasks.
+            self._is_stopping = True
+            self._loop.stop()
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether ``stop`` has taken effect."""
+        return self._ended.is_set()
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether it was started in the parent of this forked process."""
+        return self._started_pid not in (None, os.getpid())
 
     @property
     def runs(self) -> bool:
