@@ -70,7 +70,7 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
             text = "{path} takes the parameter {name!r} of {client} as false, because it has no value: use {name}=true"
             _logger.warn(text, path=self.operation.path, name=name, client=self.client_of(request).address)
         for name in lists_with_semicolon(request.uri, self.operation.parameters):
-            text = "{path} ignores the items after ';' in the list {name!r} of {client}: separate items with a comma"
+            text = "{path} ignores what {client} has sent after ';' in {name!r}: separate items with a comma"
             _logger.warn(text, path=self.operation.path, name=name, client=self.client_of(request).address)
 
 

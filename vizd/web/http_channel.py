@@ -138,7 +138,7 @@ class HttpConnection(HTTPChannel):
         self.transport.abortConnection()
 
     def close_when_sent(self) -> None:
-        """Close only the sending half. After a full close, a late request would reset it and cut off the answer."""
+        """Signal the end after the written data. After a full close, a late request would cut off the answer."""
         self.transport.unregisterProducer()
         tcp_transport = self.transport
         if self.isSecure():
