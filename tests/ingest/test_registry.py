@@ -661,6 +661,12 @@ class SimulatedNodeTests(RegistryTests):
         self.connect(replace(ONE, incarnation=0xB))
         self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
 
+    def test_it_does_not_keep_a_new_real_process_from_fencing_the_old_one(self) -> None:
+        self.registry.disconnect(self.connect())
+        self.connect(self.simulated)
+        self.connect(replace(ONE, incarnation=0xB))
+        self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
+
     def test_a_forced_one_replaces_a_real_node_for_good(self) -> None:
         self.connect()
         self.connect(replace(ONE, incarnation=simulated_incarnation(1, is_forced=True)))

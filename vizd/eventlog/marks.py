@@ -7,6 +7,7 @@ daemon to forget a simulation.
 from bisect import bisect_left
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -19,6 +20,7 @@ __all__ = [
     "FORGOTTEN",
     "INTERRUPTED",
     "SILENT",
+    "Identity",
     "PublisherId",
     "PublisherMark",
     "SilenceRequest",
@@ -40,6 +42,14 @@ INTERRUPTED = "interrupted"
 """The daemon ended the stream, stopped or died."""
 FORGOTTEN = "forgotten"
 """An operator has removed the node from the cluster, or a daemon has removed a simulation."""
+
+
+class Identity(NamedTuple):
+    """A node across its restarts. A simulated one is separate, so that it does not hide the last real process."""
+
+    node: int
+    name: str
+    is_simulated: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +74,16 @@ class PublisherId:
     def is_real_node(self) -> bool:
         """Whether this is a node or its stand-in: neither a simulated node, nor a watcher's own stream."""
         return not is_simulated(self.incarnation) and not is_watcher(self.incarnation)
+
+    @property
+    def identity(self) -> Identity:
+        """What all processes of this node have in common."""
+        return Identity(self.node, self.name, is_simulated(self.incarnation))
+
+    @property
+    def rival_identities(self) -> tuple[Identity, Identity]:
+        """Those whose newest processes this one may fence: the real and the simulated one with its number and name."""
+        return Identity(self.node, self.name, is_simulated=False), Identity(self.node, self.name, is_simulated=True)
 
     def gives_way_to(self, other: "PublisherId") -> bool:
         """Return whether this is a simulated node that has to leave its number to the other publisher."""

@@ -14,7 +14,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
+from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, Identity, PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import CallError, StatusName
 
@@ -198,11 +198,11 @@ class _KnownPublishers:
 
     def __init__(self) -> None:
         self.by_id: OrderedDict[PublisherId, KnownPublisher] = OrderedDict()
-        self._latest_by_identity: dict[tuple[int, str], KnownPublisher] = {}
+        self._latest_by_identity: dict[Identity, KnownPublisher] = {}
 
-    def latest(self, node: int, name: str) -> KnownPublisher | None:
-        """Return the incarnation with this number and name that has connected last."""
-        return self._latest_by_identity.get((node, name))
+    def latest(self, identity: Identity) -> KnownPublisher | None:
+        """Return the incarnation with this identity that was added last."""
+        return self._latest_by_identity.get(identity)
 
     def add(self, known: KnownPublisher, streams: Iterable[Stream]) -> None:
         """Add an incarnation. Beyond the limit, remove the one that connected longest ago.
@@ -211,7 +211,7 @@ class _KnownPublishers:
         """
         publisher = known.publisher
         self.by_id[publisher] = known
-        self._latest_by_identity[publisher.node, publisher.name] = known
+        self._latest_by_identity[publisher.identity] = known
         if len(self.by_id) <= MAX_KNOWN:
             return
         needed = {publisher, *(stream.known.publisher for stream in streams)}
@@ -222,8 +222,6 @@ class _KnownPublishers:
     def note_connect(self, publisher: PublisherId) -> None:
         """Make a known incarnation the one that connected last."""
         self.by_id.move_to_end(publisher)
-        # A node can return after a stand-in or a simulated node. Its next process then has to fence it, and not those.
-        self._latest_by_identity[publisher.node, publisher.name] = self.by_id[publisher]
 
     def remove_node(self, node: int) -> None:
         """Remove all incarnations with this node number."""
@@ -233,8 +231,8 @@ class _KnownPublishers:
 
     def _remove(self, publisher: PublisherId) -> None:
         known = self.by_id.pop(publisher)
-        if self.latest(publisher.node, publisher.name) is known:
-            del self._latest_by_identity[publisher.node, publisher.name]
+        if self.latest(publisher.identity) is known:
+            del self._latest_by_identity[publisher.identity]
 
 
 class Registry:
@@ -339,9 +337,10 @@ class Registry:
 
     def _replace_stream(self, publisher: PublisherId, previous: Stream | None) -> list[PublisherMark]:
         """Fence the last incarnation with this number and name, end ``previous``, and return the marks for its end."""
-        latest = self._known.latest(publisher.node, publisher.name)
-        if latest and publisher.fences(latest.publisher):
-            latest.fenced = True
+        for identity in publisher.rival_identities:
+            latest = self._known.latest(identity)
+            if latest and publisher.fences(latest.publisher):
+                latest.fenced = True
         if previous is None:
             return []
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.marks import Identity, PublisherId, PublisherMark
 from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
 from vizd.state.snapshots import CopiedDict, Entries
@@ -53,8 +53,8 @@ class StoredPublishers:
 
     def __init__(self) -> None:
         self._known: CopiedDict[PublisherId, StoredPublisher] = CopiedDict(tuple[PublisherId, StoredPublisher])
-        self._newest_processes: dict[tuple[int, str], PublisherId] = {}
-        """The newest process for each node number and name."""
+        self._newest_processes: dict[Identity, PublisherId] = {}
+        """The newest process of each identity."""
 
     def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
         """Iterate over all incarnations, in the order in which they connected."""
@@ -100,7 +100,7 @@ class StoredPublishers:
         # In the first mark of an incarnation, ``last_seq`` is ``Hello.acked_through``.
         stored = StoredPublisher(stored_through=mark.last_seq, accounted_through=mark.last_seq)
         self._known[publisher] = stored
-        if mark.connected or (publisher.node, publisher.name) not in self._newest_processes:
+        if mark.connected or publisher.identity not in self._newest_processes:
             self._set_newest_process(publisher, stored)
         else:
             # This is a late mark of a process that another one has replaced.
@@ -113,17 +113,17 @@ class StoredPublishers:
         disconnected = (publisher for publisher, stored in self._known.items() if not stored.connected)
         evicted = next(disconnected, oldest)
         del self._known[evicted]
-        identity = (evicted.node, evicted.name)
+        identity = evicted.identity
         if self._newest_processes.get(identity) == evicted:
             del self._newest_processes[identity]
 
     def _set_newest_process(self, publisher: PublisherId, stored: StoredPublisher) -> None:
         """Make this the newest process with its node number and name, and fence the previous one."""
-        identity = (publisher.node, publisher.name)
-        previous = self._newest_processes.get(identity)
-        if previous is not None and publisher.fences(previous):
-            self._known[previous].fenced = True
-        self._newest_processes[identity] = publisher
+        for identity in publisher.rival_identities:
+            previous = self._newest_processes.get(identity)
+            if previous is not None and publisher.fences(previous):
+                self._known[previous].fenced = True
+        self._newest_processes[publisher.identity] = publisher
         stored.fenced = False
 
     # Keyframes.
@@ -143,4 +143,4 @@ class StoredPublishers:
         self._known.update(known)
         for publisher, stored in known:
             if not stored.fenced:
-                self._newest_processes[publisher.node, publisher.name] = publisher
+                self._newest_processes[publisher.identity] = publisher
