@@ -126,7 +126,7 @@ class GuardCase(SynchronousTestCase):
 
     def assertForgotten(self) -> None:
         self.assertEqual(self.daemon.summary, "All 3 nodes are up, all 3 shards take writes.")
-        line = "the simulation is forgotten, because a real node has connected: nodes 1, 2, 3, 4 and 5"
+        line = "a real node has connected, so the simulation is forgotten: nodes 1, 2, 3, 4 and 5"
         self.assertEqual(self.lines, [(LogLevel.info, line)])
 
     def assertMixed(self, members: list[int]) -> None:
@@ -213,6 +213,13 @@ class ForgettingTests(GuardCase):
         self.daemon.tick(*connects([PublisherId(77, "db-1", STAND_IN)]))
         self.assertEqual(self.daemon.members, [77])
         self.assertEqual([each.cause for each in self.daemon.folds.incidents.open_incidents()], ["watch-failing"])
+
+    def test_the_incident_about_a_simulated_address_ends(self) -> None:
+        self.daemon.start(SIMULATED, shards=8)
+        self.daemon.tick(self.daemon.event(SIMULATED[0], "Watch.Trouble", address="x:1", reason="refuses connections"))
+        self.daemon.simulate(then_s=1)
+        self.daemon.start(REAL, shards=3)
+        self.assertForgotten()
 
     def test_without_a_real_node_it_pages_and_stays(self) -> None:
         self.daemon.simulate(then_s=120)

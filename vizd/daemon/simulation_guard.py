@@ -48,7 +48,7 @@ class SimulationGuard:
         """Follow the members. Call it for each stored window, after the folds."""
         if self._cluster.has_forgotten_simulation:
             _logger.info(
-                "the simulation is forgotten, because a real node has connected: {nodes}",
+                "a real node has connected, so the simulation is forgotten: {nodes}",
                 nodes=self._members.labels.text(self._simulated_nodes),
             )
         if self._members.have_changed:
@@ -70,7 +70,7 @@ class SimulationGuard:
     def _warn(self) -> None:
         simulation = "a simulation"
         if self._simulated_nodes:
-            simulation += f" ({self._members.labels.text(self._simulated_nodes)})"
+            simulation += f" (at least {self._members.labels.text(self._simulated_nodes)})"
         _logger.warn(
             "the log mixes real nodes with {simulation}, so verdicts and alerts can be wrong. To correct them, stop the"
             " simulation, and start the daemon with an empty log; vizctl forget may leave simulated shards behind."

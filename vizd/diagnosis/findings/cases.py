@@ -272,11 +272,6 @@ class Cases:
         for case in node_cases:
             self._remove_case(case, self._cluster.time.now_ms)
 
-    def close_all(self) -> None:
-        """Remove all cases, and close their findings at once."""
-        for case in list(self._cases.values()):
-            self._remove_case(case, case.ceased_ms or self._cluster.time.now_ms)
-
     # Keyframes.
 
     @property

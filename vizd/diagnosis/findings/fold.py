@@ -62,7 +62,8 @@ class Insight:
         self._clear_changes()
         if cluster.has_forgotten_simulation:
             # The rules do not see the last statuses, which some would take for a recovery.
-            self._forget_simulation()
+            for rule in self._rules:
+                rule.forget_simulation()
             return
         kind_indexes = set(window.kinds)
         self._record_inputs(kind_indexes)
@@ -89,11 +90,6 @@ class Insight:
                 rule.process_second()
                 rule.cases.check_missing_events()
         self._update_findings()
-
-    def _forget_simulation(self) -> None:
-        for rule in self._rules:
-            if not rule.outlasts_simulation:
-                rule.forget_all()
 
     def forget_inputs(self) -> None:
         """Let ``no_data`` list each rule again, until it gets new input."""

@@ -140,7 +140,6 @@ class Rule:
     :cvar adds_up: a condition that returns is one fault, see ``Recurrence``.
     :cvar named_after_ms: the summary of the cluster names a case that has lasted this long, before its finding opens;
         ``None``: it waits for the finding.
-    :cvar outlasts_simulation: it is not about nodes or shards, so its findings stay when a simulation is forgotten.
     :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
     :ivar cluster: the time of the log, and the verdicts about nodes and shards.
     :ivar findings: those of all rules. A rule may read them, and changes its own only through ``cases``.
@@ -166,7 +165,6 @@ class Rule:
     adds_up: ClassVar[bool] = False
     named_after_ms: ClassVar[int | None] = None
     stops_engine: ClassVar[bool] = False
-    outlasts_simulation: ClassVar[bool] = False
 
     def __init__(self, cluster: Cluster, store: FindingStore, thresholds: Thresholds) -> None:
         """
@@ -212,9 +210,16 @@ class Rule:
         self.subjects_by_name[name] = subjects
         return subjects
 
-    def forget_all(self) -> None:
-        """Close all findings, and drop all that the rule remembers."""
-        self.cases.close_all()
+    @staticmethod
+    def outlasts_simulation(values: Mapping[str, str]) -> bool:
+        """Return whether a problem with these values is real even if all members are simulated."""
+        return False
+
+    def forget_simulation(self) -> None:
+        """Close the findings about a simulation that was the whole cluster, and drop all that the rule remembers."""
+        for case in list(self.cases.by_key.values()):
+            if not self.outlasts_simulation(case.values):
+                self.cases.close_case(case.subject, may_return=False)
         for subjects in self.subjects_by_name.values():
             # ``clear`` would not protect a keyframe that is being written.
             for key in list(subjects):

@@ -107,7 +107,7 @@ class Incidents:
     def _forget_simulation(self) -> None:
         """End the incidents of the simulation at once. After the usual wait, a real failure could have joined one."""
         for record in list(self._groups.records.values()):
-            if not any(problem.rule_class.outlasts_simulation for problem in record.problems):
+            if not any(problem.rule_class.outlasts_simulation(problem.values) for problem in record.problems):
                 self._groups.remove_record(record)
                 self._writer.write_forgotten(record, self._time.now_ms)
         # Only now, because the last versions say what the daemon has observed.

@@ -6,6 +6,7 @@ A watcher asks unmodified nodes, and publishes their answers. Without a correct 
 """
 
 import re
+from collections.abc import Mapping
 from zlib import crc32
 
 from vizd.diagnosis.findings.finding import FindingStore
@@ -14,6 +15,7 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING
+from vizd.events.simulations import is_simulated
 
 __all__ = ["WatchFailing"]
 
@@ -72,7 +74,11 @@ class WatchFailing(Rule):
     kinds = ("Watch.Trouble", "Watch.TroubleOver")
     inputs = ("Hello", "Watch")
     thresholds = (after_s(2),)
-    outlasts_simulation = True
+
+    @staticmethod
+    def outlasts_simulation(values: Mapping[str, str]) -> bool:
+        # A real watcher is no member, and can report an address before its first node connects.
+        return values.get("reporter") != "simulated"
 
     def process_event(self, event: Event) -> None:
         address = trouble_text(event, "address")
@@ -83,10 +89,13 @@ class WatchFailing(Rule):
             self.cases.close_case(subject)
         else:
             reason = trouble_text(event, "reason")
+            values = {"address": address, "trouble": reason}
+            if is_simulated(self.cluster.members.incarnation(event.node)):
+                values["reporter"] = "simulated"
             self.cases.report_condition(
                 subject,
                 f"The address {address} {reason}.",
-                values={"address": address, "trouble": reason},
+                values=values,
                 lapses_after_ms=TROUBLE_LAPSES_MS,
             )
 
