@@ -60,16 +60,24 @@ class AfterSimulationTests(ReplayCase):
         self.assertGreater(restarted.get("/api/history?nodes=5")[1]["total_events"], 0)
         self.assertFalse(restarted.has_said(FORGOTTEN))
 
-    def test_two_daemons_forget_a_demo_in_redis_once(self) -> None:
+    def test_two_daemons_forget_a_demo_in_redis_once_even_if_its_daemon_was_killed(self) -> None:
         redis = RedisServer(keeps=False)
         self.addCleanup(redis.close)
         first, second = (self.daemon("--redis-url", redis.url) for _ in range(2))
-        self.demo("--redis-url", redis.url).end()
+        self.demo("--redis-url", redis.url).end(signal.SIGKILL)
         self.connect_at_once(first, second, first)
         for daemon in (first, second):
             self.assertOnlyReal(daemon)
             daemon.wait_for(FORGOTTEN)
             self.assertEqual(sum(FORGOTTEN in line for line in daemon.lines), 1)
+
+    def test_a_real_node_publishes_beside_a_demo_that_runs_in_redis(self) -> None:
+        redis = RedisServer(keeps=False)
+        self.addCleanup(redis.close)
+        daemon = self.demo("--redis-url", redis.url)
+        self.connect_at_once(daemon)
+        daemon.wait_for("mixes real nodes with a simulation")
+        self.assertEqual(sorted(statuses(daemon, "node")), [1, 2, 3, 4, 5])
 
     def test_a_watched_node_with_the_name_of_a_simulated_one_is_real(self) -> None:
         self.demo(*self.on_disk).end()

@@ -16,6 +16,7 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd.daemon.log_service import disconnect_mark, known_publishers
+from vizd.daemon.orphaned_simulation import OrphanedSimulation
 from vizd.eventlog.marks import PublisherId
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
@@ -46,6 +47,7 @@ class NodeHandover:
         self._publishers = publishers
         self._tick = tick
         self._reactor = reactor
+        self._orphaned_simulation = OrphanedSimulation(log, publishers, reactor)
 
     def owns_node(self, node: int) -> bool:
         """Return whether this daemon has a claim on ``node``."""
@@ -60,9 +62,14 @@ class NodeHandover:
 
         Fails with a ``CallError`` if another node has its number, or if Redis does not answer in time.
         """
+        return ensureDeferred(self._claim_in_time(publisher))
+
+    async def _claim_in_time(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
+        if publisher.is_real_node:
+            await self._orphaned_simulation.wait_until_decided()
         claimed = ensureDeferred(self._claim(publisher))
         claimed.addTimeout(CLAIM_TIMEOUT_S, self._reactor)
-        return claimed.addErrback(self._raise_timeout)
+        return await claimed.addErrback(self._raise_timeout)
 
     async def _claim(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
         for other in self.connected_publishers():

@@ -243,6 +243,11 @@ class NodeOwners:
         """Return whether the node is known to be connected to a daemon."""
         return node in self._owners
 
+    def origin_of(self, node: int) -> str | None:
+        """Return the name of the daemon to which a node is connected; ``None`` if there is none, or it is not known."""
+        owner = self._owners.get(node)
+        return owner.origin if owner else None
+
     def start_listening(self) -> None:
         """Start to measure the silence of daemons. The log must have been read to its end."""
         self._start = _LastWindow(self._listened.counted_until_s, self._listened.seconds)
