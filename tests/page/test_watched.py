@@ -2,6 +2,7 @@
 
 from tests.support.page.case import PageTestCase
 from tests.support.processes.daemon import Daemon
+from tests.support.processes.simulator import run_simulator
 from tests.support.watch.server import NodeServer
 
 
@@ -10,6 +11,15 @@ class WatchedTests(PageTestCase):
         self.node = NodeServer()
         self.addCleanup(self.node.stop)
         return super().start_daemon(f"--watch={self.node}")
+
+    def test_the_fsyncs_of_a_forgotten_simulation_are_not_shown_for_a_watched_node(self) -> None:
+        self.assertEqual(run_simulator("--grpc", f"127.0.0.1:{self.daemon.grpc_port}", "--seconds", "1").returncode, 0)
+        self.node.start()
+        self.daemon.wait_for("the simulation is forgotten")
+        page = self.open()
+        page.wait_for("its requests are shown", lambda: page.text("[data-node] .value") == "0/s")
+        page.wait_for("its writes are shown", lambda: "successful writes" in page.text(".stored"))
+        self.assertNotIn("fsyncs on all nodes", page.shown("#page").text)
 
     def test_a_closed_port_is_one_line_and_storage_is_not_available_with_a_link(self) -> None:
         page = self.open()
