@@ -168,6 +168,15 @@ class SignalTests(PeerTestCase):
         self.assertTrue(publisher.close(PATIENCE_S))
         self.assertEqual((peer.stored, publisher.connected), ([alive(1)], False))
 
+    def test_a_further_close_without_time_does_not_cut_a_late_one_short(self) -> None:
+        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        peer = self.converse()
+        publisher = self.create(peer.target)
+        self.give_up_closing(publisher)
+        publisher.close(0)
+        self.assertTrue(publisher.close(PATIENCE_S))
+        self.assertEqual(peer.stored, [alive(1)])
+
     def test_the_stop_of_a_shared_thread_waits_for_a_late_close(self) -> None:
         self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
         peer = self.converse()

@@ -242,7 +242,12 @@ class Publisher:
         if self._is_emit_interrupted:
             self._log.error("can't flush or close: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
             return False
-        self._take_over_late_close()
+        can_wait = not (self._thread.is_inherited or holds_fork_lock())
+        if self._late_close is not None and can_wait:
+            return self._close_again(self._late_close, timeout_s)
+        return self._close(timeout_s)
+
+    def _close(self, timeout_s: float) -> bool:
         try:
             flushed = self._run_on_thread(self.wait_closed, timeout_s)
         except _ThreadBlocked:
@@ -312,33 +317,35 @@ class Publisher:
 
     def _close_late(self, timeout_s: float) -> None:
         """Let the thread flush and close the publisher as soon as it continues. This does not wait."""
-        # ``_take_over_late_close`` may replace the thread before the callback runs.
+        # ``_close_again`` may replace the thread before the callback runs.
         own_thread = self._thread if self._owns_thread else None
 
         def finish(closing: "Future[bool]") -> None:
-            if closing.cancelled():
-                return
             if own_thread is not None:
                 own_thread.stop()
-            if not self._outbox.is_empty:
-                self._log.warning("%s: closed with unsent events: call close() again to send them", self._node_name)
+            # After ``cancel``, no further ``close`` sends anything.
+            if self._late_close is closing and not self._outbox.is_empty:
+                self._log.warning("%s: closed with unsent events; a further close() sends them", self._node_name)
 
         self._is_closed = True
         self._late_close = self._thread.submit(self.wait_closed(max(timeout_s, _MIN_LATE_FLUSH_S)))
         self._late_close.add_done_callback(finish)
         self._thread.delay_stop(self._late_close)
 
-    def _take_over_late_close(self) -> None:
-        """Let a further ``close`` send what a late one has not, as a program expects after its signal handler."""
-        late_close = self._late_close
-        if late_close is None or self._thread.is_inherited or holds_fork_lock():
-            return
-        is_cancelled = late_close.cancel()
-        if is_cancelled:
-            self._late_close = None
-        elif not self._outbox.is_empty:
+    def _close_again(self, late_close: "Future[bool]", timeout_s: float | None) -> bool:
+        """Wait for a late close, and send what it has left, as a program expects after its signal handler."""
+        limit_s = math.inf if timeout_s is None else timeout_s
+        deadline_s = time.monotonic() + limit_s
+        # It is not cancelled, because it may have begun to end the stream, or may delay the stop of a shared thread.
+        with suppress(TimeoutError, CancelledError):
+            late_close.result(min(limit_s + _OVERTIME_S, threading.TIMEOUT_MAX))
+        if not late_close.done():
+            self._log.error("%s: can't flush: the previous close has not ended yet", self._node_name)
+            return False
+        if not self._outbox.is_empty:
             self._late_close = None
             self._send_on_new_thread()
+        return self._close(max(0, deadline_s - time.monotonic()))
 
     def _send_on_new_thread(self) -> None:
         """Connect again after a late close, whose thread may have ended. New events are still dropped."""
