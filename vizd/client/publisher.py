@@ -31,7 +31,7 @@ from vizd.client.buffer import SendBuffer
 from vizd.client.credentials import Token
 from vizd.client.disk_probe import DiskProbe
 from vizd.client.encode import event_class_of, framed, framed_event
-from vizd.client.fork_lock import holds_fork_lock
+from vizd.client.fork_lock import FORK_LOCK, holds_fork_lock
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
 from vizd.client.sender import Sender, StreamSettings
@@ -242,7 +242,7 @@ class Publisher:
         if self._is_emit_interrupted:
             self._log.error("can't flush or close: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
             return False
-        can_wait = not (self._thread.is_inherited or holds_fork_lock())
+        can_wait = not (self._thread.is_inherited or self._thread.is_current or holds_fork_lock())
         if self._late_close is not None and can_wait:
             return self._close_again(self._late_close, timeout_s)
         return self._close(timeout_s)
@@ -342,9 +342,11 @@ class Publisher:
         if not late_close.done():
             self._log.error("%s: can't flush: the previous close has not ended yet", self._node_name)
             return False
-        if not self._outbox.is_empty:
-            self._late_close = None
-            self._send_on_new_thread()
+        with FORK_LOCK:
+            # During the wait, another thread may have called ``cancel``, or a ``close`` that has connected again.
+            if self._late_close is late_close and not self._outbox.is_empty:
+                self._send_on_new_thread()
+                self._late_close = None
         return self._close(max(0, deadline_s - time.monotonic()))
 
     def _send_on_new_thread(self) -> None:

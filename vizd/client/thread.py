@@ -96,7 +96,7 @@ class PublisherThread:
         # The child of a fork has no thread. A caller that holds the lock blocks the tasks, so they are left running.
         if self.runs and not holds_fork_lock():
             self.call_soon(self._stop_loop)
-            if threading.current_thread() is not self._thread:
+            if not self.is_current:
                 self._ended.wait(_MAX_END_S)
 
     def delay_stop(self, future: "Future[Any]") -> None:
@@ -120,6 +120,11 @@ class PublisherThread:
         return self._ended.is_set()
 
     @property
+    def is_current(self) -> bool:
+        """Whether the caller runs in this thread."""
+        return threading.current_thread() is self._thread
+
+    @property
     def is_inherited(self) -> bool:
         """Whether it was started in the parent of this forked process."""
         return self._started_pid not in (None, os.getpid())
@@ -137,7 +142,7 @@ class PublisherThread:
         """
         if not self.runs:
             problem = "is not running"
-        elif threading.current_thread() is self._thread:
+        elif self.is_current:
             problem = "cannot wait for itself"
         else:
             return asyncio.run_coroutine_threadsafe(coroutine, self._loop)
