@@ -16,7 +16,7 @@ from vizd.cli.output import Output
 from vizd.cli.text import without_isolates
 from vizd.client.api import Api
 from vizd.events.catalogue import KINDS, TYPES
-from vizd.events.selection import ID_EXCLUSION, KIND_EXCLUSION, MAX_ID, IdSelection, KindSelection
+from vizd.events.selection import ID_EXCLUSION, KIND_EXCLUSION, MAX_ID, IdSelection, KindSelection, split_list
 
 __all__ = ["FilterOptions", "resolve_filter", "with_filter_options"]
 
@@ -57,10 +57,8 @@ class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since cli
     name = "list"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> list[Any]:
-        items = [part.strip() for part in str(value).split(",")]
         try:
-            # Empty items are ignored, as by the daemon.
-            return [self.convert_item(item) for item in items if item]
+            return [self.convert_item(item) for item in split_list(str(value))]
         except ValueError as error:
             self.fail(str(error), param, ctx)
 

@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 import msgspec
 
 from vizd.client.messages import Error, FromDaemon, message_from_json, message_from_messagepack
-from vizd.events.selection import IdSelection, KindSelection
+from vizd.events.selection import IdSelection, KindSelection, split_list
 
 __all__ = ["Subscription", "SubscriptionState", "encode_message", "filter_list"]
 
@@ -34,8 +34,7 @@ def filter_list(values: Iterable[Any] | int) -> tuple[Any, ...]:
     if isinstance(values, int):
         return (values,)
     if isinstance(values, str):
-        words = [word.strip() for word in values.split(",")]
-        return tuple(_number_or_name(word) for word in words if word)
+        return tuple(_number_or_name(word) for word in split_list(values))
     return tuple(_number_or_name(value) if isinstance(value, str) else value for value in values)
 
 

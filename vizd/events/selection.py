@@ -21,6 +21,7 @@ __all__ = [
     "KindSelection",
     "names_in_mask",
     "parse_id",
+    "split_list",
 ]
 
 MAX_ID = 2**32 - 1
@@ -159,6 +160,12 @@ class IdSelection:
         """Return whether one of the ids of an event is included, and none is excluded."""
         is_included = not self.included or not self.included.isdisjoint(ids)
         return is_included and self.excluded.isdisjoint(ids)
+
+
+def split_list(text: str | None) -> list[str]:
+    """Return the items between the commas, without surrounding spaces. Empty items are ignored."""
+    items = [item.strip() for item in (text or "").split(",")]
+    return [item for item in items if item]
 
 
 def parse_id(text: str) -> int:

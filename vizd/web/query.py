@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from typing import Any, TypeVar
 
-from vizd.events.selection import TYPES_ITEMS, parse_id
+from vizd.events.selection import TYPES_ITEMS, parse_id, split_list
 from vizd.schema.openapi import Parameter
 from vizd.schema.schema import BOOLEAN, MAX_U64, NUMBER, U32, array, integer, string_enum
 from vizd.stream.filter import Filter
@@ -135,6 +135,8 @@ def lists_with_semicolon(target: bytes, declared: Sequence[Parameter[Any]]) -> l
 
     :param target: the path with the query.
     """
+    if b";" not in target:
+        return []
     declared_names = {parameter.name for parameter in declared}
     cut_names = set()
     for part in _query_text(target).split("&"):
@@ -177,16 +179,11 @@ def _ids(name: str, description: str) -> Parameter[list[int]]:
 
     def parse(text: str | None) -> list[int]:
         try:
-            return [parse_id(item) for item in _split_list(text)]
+            return [parse_id(item) for item in split_list(text)]
         except ValueError as why:
             raise InvalidParameter(f"{name}: {why}") from None
 
     return Parameter(name, array(U32), description, parse)
-
-
-def _split_list(text: str | None) -> list[str]:
-    items = [item.strip() for item in (text or "").split(",")]
-    return [item for item in items if item]
 
 
 AT = instant("at", "a time in the future means now")
@@ -202,10 +199,10 @@ _FILTER_TYPES = Parameter(
     "types",
     array(string_enum(TYPES_ITEMS)),
     "only events of these types or kinds, in any case; a leading `-` leaves them out",
-    _split_list,
+    split_list,
 )
-_FILTER_NODES = Parameter("nodes", NODES.schema, f"{NODES.description}; `not:3` leaves out node 3", _split_list)
-_FILTER_SHARDS = Parameter("shards", SHARDS.schema, f"{SHARDS.description}; `not:7` leaves out shard 7", _split_list)
+_FILTER_NODES = Parameter("nodes", NODES.schema, f"{NODES.description}; `not:3` leaves out node 3", split_list)
+_FILTER_SHARDS = Parameter("shards", SHARDS.schema, f"{SHARDS.description}; `not:7` leaves out shard 7", split_list)
 FILTER = (_FILTER_TYPES, _FILTER_NODES, _FILTER_SHARDS)
 
 

@@ -25,6 +25,7 @@ from vizd.client.errors import DaemonError
 
 if TYPE_CHECKING:
     from vizd.wire.vizd_pb2 import BeginSilenceResponse
+from vizd.events.selection import split_list
 
 __all__ = ["silence"]
 
@@ -93,7 +94,7 @@ def silence(
 
 def _split_lists(arguments: tuple[str, ...]) -> tuple[str, ...]:
     """Return the nodes of arguments such as ``db-1,db-2``."""
-    nodes = tuple(part.strip() for argument in arguments for part in argument.split(",") if part.strip())
+    nodes = tuple(node for argument in arguments for node in split_list(argument))
     # No node at all would mean the whole cluster.
     return nodes or arguments
 

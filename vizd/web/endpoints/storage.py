@@ -15,6 +15,7 @@ from vizd.diagnosis.engines.heat import FSYNCS, OPERATIONS, HeatMap
 from vizd.diagnosis.engines.lanes import KINDS, Lanes
 from vizd.diagnosis.engines.outages import OutageReader
 from vizd.eventlog.window import PageLimits
+from vizd.events.selection import split_list
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import array, object_with, string_enum
 from vizd.schema.storage import FSYNCS_FIELDS, HEAT_FIELDS, LANES_FIELDS
@@ -48,7 +49,7 @@ def _parse_metric(text: str | None) -> str | None:
 
 
 def _parse_kinds(text: str | None) -> frozenset[str]:
-    kinds = [kind.strip() for kind in (text or "").split(",") if kind.strip()]
+    kinds = split_list(text)
     for kind in kinds:
         if kind not in KINDS:
             raise invalid_value("kinds", kind, ", ".join(KINDS))
