@@ -55,7 +55,7 @@ class NodeHandover:
 
     def connected_publishers(self) -> list[PublisherId]:
         """Return the publishers that the log shows as connected to any daemon, and not replaced by a newer process."""
-        return [publisher for publisher, stored in self._publishers if stored.connected and not stored.fenced]
+        return self._publishers.connected()
 
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
         """Claim the node of ``publisher``, and return what the log contains about the publishers of this node.

@@ -50,14 +50,11 @@ class OrphanedSimulation:
         # Without Redis, nothing would decide it.
         if self._log.stall is not None:
             return False
-        origins = set()
-        for publisher, stored in self._publishers:
-            if not stored.connected or stored.fenced:
-                continue
-            if publisher.is_real_node:
-                return False
-            if is_simulated(publisher.incarnation):
-                origins.add(self._log.nodes.owners.origin_of(publisher.node))
+        connected = self._publishers.connected()
+        if any(publisher.is_real_node for publisher in connected):
+            return False
+        simulated_nodes = [publisher.node for publisher in connected if is_simulated(publisher.incarnation)]
+        origins = {self._log.nodes.owners.origin_of(node) for node in simulated_nodes}
         return bool(origins) and origins.isdisjoint(self._living_origins)
 
     def _process_window(self, window: Window) -> None:

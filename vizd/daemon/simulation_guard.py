@@ -1,7 +1,7 @@
 """Keeps a simulation from spoiling the verdicts about the real cluster that follows it in the same log.
 
 Before the window in which the first real node connects, the guard inserts a window that asks the folds to forget the
-simulation. No node waits for this. The folds have the last word, because the guard knows only the stored windows: they
+simulation. The guard knows only the stored windows, so the folds check the request again. They
 ignore the request if a simulated node is still connected, or if a real one has connected to another daemon meanwhile.
 """
 
@@ -42,7 +42,7 @@ class SimulationGuard:
 
     def _request_to_forget(self) -> list[ReceivedMessage]:
         marks = map(simulation_end_mark, self._members.evidence)
-        return [ReceivedMessage(mark, facets=[], fragments=[], size_bytes=0) for mark in marks]
+        return [ReceivedMessage.of_mark(mark) for mark in marks]
 
     def process_window(self, _: Window) -> None:
         """Follow the members. Call it for each stored window, after the folds."""

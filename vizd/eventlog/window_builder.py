@@ -34,6 +34,11 @@ class ReceivedMessage(msgspec.Struct, frozen=True):
     fragments: list[bytes]
     size_bytes: int
 
+    @classmethod
+    def of_mark(cls, mark: PublisherMark) -> "ReceivedMessage":
+        """Return a message without events."""
+        return cls(mark, facets=[], fragments=[], size_bytes=0)
+
 
 class _Instant(msgspec.Struct, frozen=True):
     """One moment, by two clocks."""

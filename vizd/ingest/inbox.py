@@ -76,7 +76,7 @@ class Inbox:
 
     def append_mark(self, mark: PublisherMark) -> None:
         """Append a message without events, such as the note that a node has connected. Called in the gRPC thread."""
-        self.append_message(ReceivedMessage(mark, facets=[], fragments=[], size_bytes=0))
+        self.append_message(ReceivedMessage.of_mark(mark))
 
     def drain_messages(self) -> list[ReceivedMessage]:
         """Remove and return all messages, in order. Called in the reactor's thread."""

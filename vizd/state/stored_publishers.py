@@ -60,6 +60,10 @@ class StoredPublishers:
         """Iterate over all incarnations, in the order in which they connected."""
         return iter(self._known.items())
 
+    def connected(self) -> list[PublisherId]:
+        """Return the publishers whose streams are open, and that no newer process has replaced."""
+        return [publisher for publisher, stored in self if stored.connected and not stored.fenced]
+
     def real_nodes(self) -> set[int]:
         """Return the numbers under which real nodes, or watchers in their names, have published."""
         return {publisher.node for publisher in self._known if publisher.is_real_node}
