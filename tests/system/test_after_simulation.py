@@ -50,7 +50,9 @@ class AfterSimulationTests(ReplayCase):
         self.assertOnlyReal(daemon)
 
     def test_a_demo_is_forgotten_on_disk_across_crashes(self) -> None:
-        self.demo(*self.on_disk).end(signal.SIGKILL)
+        demo = self.demo(*self.on_disk)
+        demo.wait_until(lambda: demo.get("/api/history?nodes=5")[1]["total_events"])
+        demo.end(signal.SIGKILL)
         daemon = self.daemon(*self.on_disk)
         self.connect_at_once(daemon, daemon, daemon)
         self.assertOnlyReal(daemon)
