@@ -53,8 +53,8 @@ _OVERTIME_S = 1.5
 """The thread observes the timeout of ``flush`` and ``close`` itself, and may then need a second to end the stream. So
 its result is overdue only this long after the timeout. After twice this time, the thread counts as blocked."""
 _MIN_LATE_FLUSH_S = 1.5
-"""A *late close* is one that the thread completes alone, after ``close`` has given up on it. Nobody waits for it, so
-its flush gets at least the time to connect and send."""
+"""If ``close`` times out on a blocked thread, the thread closes the publisher in the background: a *late close*. This
+is the minimum timeout of its flush, so that it can connect and send even after ``close(0)``."""
 _SIGNAL_ADVICE = "In a signal handler, only set a flag, and call flush or close after the handler has returned"
 _NOT_STARTED = "no event is sent, because start() was not called: call it before flush() or close()"
 _CLOSED = "all events after close() or cancel() are dropped, even after another start(): create a new Publisher"
