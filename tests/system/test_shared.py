@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import re
+import signal
 import ssl
 import time
 from functools import partial
@@ -544,6 +545,21 @@ class BalancedTests(SharedCase):
         for daemon in daemons:
             daemon.wait_for_stats(lambda stats: stats["total_events_received"] >= 150)
             self.assertEqual(self.stored(daemon), list(range(150)))
+
+    def test_a_dashboard_stays_connected_while_the_daemons_pause_briefly(self) -> None:
+        self.redis()
+        daemons = [self.daemon() for _ in range(2)]
+        balancer = Balancer(daemons)
+        self.addCleanup(balancer.close)
+        url = f"ws://127.0.0.1:{balancer.http_port}/ws/events?json=true&state=false&types=wal"
+        with connect(url, open_timeout=TIMEOUT_S) as ws:
+            self.assertEqual(hear(ws)["type"], "connected")
+            for daemon in daemons:
+                daemon.process.send_signal(signal.SIGSTOP)
+            time.sleep(1.5)  # The pause is the input: it spans several intervals of the health check.
+            for daemon in daemons:
+                daemon.process.send_signal(signal.SIGCONT)
+            self.assertTrue(ws.ping().wait(TIMEOUT_S))
 
 
 class KilledTests(SharedCase):
