@@ -7,6 +7,7 @@ import signal
 import sys
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from queue import SimpleQueue
 from types import FrameType
@@ -147,7 +148,8 @@ class SignalTests(PeerTestCase):
             self.assertFalse(publisher.close(0))
         shortened.restore()
 
-    def test_a_further_close_sends_what_a_late_one_has_left(self) -> None:
+    def close_late_without_sending(self, target: str) -> Publisher:
+        """Return a publisher whose late close has left one event, because it had no token. Now it has one."""
         threads = SimpleQueue()
         is_available = False
 
@@ -158,15 +160,33 @@ class SignalTests(PeerTestCase):
             return "secret"
 
         self.patch(publisher_module, "_MIN_LATE_FLUSH_S", 0)
-        peer = self.converse()
-        publisher = self.create(peer.target, token=token)
+        publisher = self.create(target, token=token)
         self.give_up_closing(publisher)
         thread = threads.get(timeout=PATIENCE_S)
         thread.join(PATIENCE_S)
         self.assertFalse(thread.is_alive())
         is_available = True
+        return publisher
+
+    def test_a_further_close_sends_what_a_late_one_has_left(self) -> None:
+        peer = self.converse()
+        publisher = self.close_late_without_sending(peer.target)
         self.assertTrue(publisher.close(PATIENCE_S))
         self.assertEqual((peer.stored, publisher.connected), ([alive(1)], False))
+
+    def test_two_further_closes_at_the_same_time_send_it_once(self) -> None:
+        peer = self.converse()
+        publisher = self.close_late_without_sending(peer.target)
+        with ThreadPoolExecutor(2) as pool:
+            results = list(pool.map(publisher.close, [PATIENCE_S, PATIENCE_S]))
+        self.assertEqual((results, peer.stored, publisher.connected), ([True, True], [alive(1)], False))
+
+    def test_a_further_close_sends_nothing_after_cancel(self) -> None:
+        peer = self.converse()
+        publisher = self.close_late_without_sending(peer.target)
+        publisher.cancel()
+        self.assertFalse(publisher.close(PATIENCE_S))
+        self.assertEqual(peer.stored, [])
 
     def test_a_further_close_without_time_does_not_cut_a_late_one_short(self) -> None:
         self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
