@@ -22,10 +22,10 @@ from vizd.cli.running import exit_with_error
 from vizd.cli.text import escape_unprintable
 from vizd.cli.times import UNITS_MS, parse_duration_ms
 from vizd.client.errors import DaemonError
+from vizd.events.selection import split_list
 
 if TYPE_CHECKING:
     from vizd.wire.vizd_pb2 import BeginSilenceResponse
-from vizd.events.selection import split_list
 
 __all__ = ["silence"]
 
