@@ -29,7 +29,7 @@ WATCHER_STREAM = PublisherId(99, "watcher", WATCHER)
 
 
 def marked(publishers: Iterable[PublisherId], **fields: Any) -> list[ReceivedMessage]:
-    return [ReceivedMessage(PublisherMark(each, 1, 0, **fields), [], [], 0) for each in publishers]
+    return [ReceivedMessage.of_mark(PublisherMark(each, 1, 0, **fields)) for each in publishers]
 
 
 def connects(publishers: Iterable[PublisherId]) -> list[ReceivedMessage]:

@@ -516,18 +516,20 @@ class RedisAccessTests(SharedCase):
 class BalancedTests(SharedCase):
     """Daemons behind a real load balancer."""
 
-    def test_clients_continue_at_the_same_address_when_a_daemon_is_killed(self) -> None:
+    def setUp(self) -> None:
         self.redis()
-        daemons = [self.daemon() for _ in range(2)]
-        balancer = Balancer(daemons)
-        self.addCleanup(balancer.close)
-        client = Client(f"127.0.0.1:{balancer.grpc_port}", 1, "one")
+        self.daemons = [self.daemon() for _ in range(2)]
+        self.balancer = Balancer(self.daemons)
+        self.addCleanup(self.balancer.close)
+        self.url = f"ws://127.0.0.1:{self.balancer.http_port}/ws/events?json=true&state=false&types=wal"
+
+    def test_clients_continue_at_the_same_address_when_a_daemon_is_killed(self) -> None:
+        client = Client(f"127.0.0.1:{self.balancer.grpc_port}", 1, "one")
         self.addCleanup(client.close, 0)
         client.start()
-        url = f"ws://127.0.0.1:{balancer.http_port}/ws/events?json=true&state=false&types=wal"
         position, got = "", []
         for turn in range(3):
-            with connect(f"{url}&position={position}" if position else url, open_timeout=TIMEOUT_S) as ws:
+            with connect(f"{self.url}&position={position}" if position else self.url, open_timeout=TIMEOUT_S) as ws:
                 self.assertEqual(hear(ws)["type"], "connected")
                 for event in numbered(turn * 50, 50):
                     client.emit(event)
@@ -537,27 +539,24 @@ class BalancedTests(SharedCase):
                         got += numbers(message["data"]["events"])
                         position = message["position"]
             if turn < 2:  # The one that the node is connected to.
-                at = next(at for at, each in enumerate(daemons) if each.get("/api/stats")[1]["connected_publishers"])
-                ports = (f"--port={daemons[at].http_port}", f"--grpc-port={daemons[at].grpc_port}")
-                daemons[at].kill()
-                daemons[at] = self.daemon(*ports)
+                at = next(
+                    at for at, each in enumerate(self.daemons) if each.get("/api/stats")[1]["connected_publishers"]
+                )
+                ports = (f"--port={self.daemons[at].http_port}", f"--grpc-port={self.daemons[at].grpc_port}")
+                self.daemons[at].kill()
+                self.daemons[at] = self.daemon(*ports)
         self.assertEqual(got, list(range(150)))
-        for daemon in daemons:
+        for daemon in self.daemons:
             daemon.wait_for_stats(lambda stats: stats["total_events_received"] >= 150)
             self.assertEqual(self.stored(daemon), list(range(150)))
 
     def test_a_dashboard_stays_connected_while_the_daemons_pause_briefly(self) -> None:
-        self.redis()
-        daemons = [self.daemon() for _ in range(2)]
-        balancer = Balancer(daemons)
-        self.addCleanup(balancer.close)
-        url = f"ws://127.0.0.1:{balancer.http_port}/ws/events?json=true&state=false&types=wal"
-        with connect(url, open_timeout=TIMEOUT_S) as ws:
+        with connect(self.url, open_timeout=TIMEOUT_S) as ws:
             self.assertEqual(hear(ws)["type"], "connected")
-            for daemon in daemons:
+            for daemon in self.daemons:
                 daemon.process.send_signal(signal.SIGSTOP)
             time.sleep(1.5)  # The pause is the input: it spans several intervals of the health check.
-            for daemon in daemons:
+            for daemon in self.daemons:
                 daemon.process.send_signal(signal.SIGCONT)
             self.assertTrue(ws.ping().wait(TIMEOUT_S))
 
