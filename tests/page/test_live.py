@@ -14,6 +14,7 @@ from tests.support.page.case import PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import reload_and_hold_answers
+from tests.support.processes.simulator import run_simulator
 from tests.support.tcp_proxy import Proxy
 
 VISITS = 5
@@ -379,3 +380,26 @@ class ConnectionTests(PageTestCase):
         self.daemon.process.send_signal(signal.SIGCONT)
         self.page.wait_for("it is live again", lambda: self.page.mode == "live")
         self.page.wait_for("the headline is of the cluster", lambda: "This page" not in self.page.part("headline"))
+
+
+class ShortInterruptionTests(PageTestCase):
+    """The page reconnects before it has become stale."""
+
+    forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
+
+    def test_an_incident_that_has_ended_meanwhile_is_not_shown_as_open(self) -> None:
+        self.assertEqual(run_simulator("--grpc", f"127.0.0.1:{self.daemon.grpc_port}", "--seconds", "1").returncode, 0)
+        proxy = Proxy(self.daemon.http_port)
+        self.addCleanup(proxy.close)
+        page = self.open(port=proxy.port)
+
+        def shows_outage() -> bool:
+            return "probably take no writes" in page.run("return document.querySelector('[data-part=story]').innerText")
+
+        page.wait_for("the outage is shown", shows_outage)
+        proxy.hold()
+        self.connect()
+        self.daemon.wait_for("the simulation is forgotten")
+        proxy.release(self.daemon.http_port)
+        # The page also requests the incidents every 30 s, which must not be what ends this wait.
+        page.wait_for("it is over", lambda: page.mode == "live" and not shows_outage(), patience_s=15)

@@ -66,7 +66,9 @@ export class LiveStream {
     page.oldestAt = message.oldest_timestamp_ms ?? undefined;
     page.setFile(message.file);
     if (!time.isLive) this.connection.setPaused(true);
-    if (!page.hasHistory) page.fetches.fetchAll();
+    // A new stream sends only the open incidents. Even after a short disconnect, only a request shows which have ended.
+    if (page.hasHistory) page.fetches.makeAllDue();
+    else page.fetches.fetchAll();
     if (!time.isLive) page.fetchShownTime();
   }
 
