@@ -80,4 +80,4 @@ class WatchService(Service):
         if watcher is None:
             return succeed(None)
         self._watcher = None
-        return in_thread(self._reactor, watcher.stop, name="vizd-watch-stop").result
+        return in_thread(self._reactor, watcher.stop, name="vizd-watch-stop")

@@ -6,12 +6,12 @@ never answers must not delay the end of the process.
 
 from collections.abc import Callable
 from threading import Thread
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, TypeVar
 
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
-__all__ = ["Job", "NoThread", "in_thread"]
+__all__ = ["NoThread", "in_thread"]
 
 T = TypeVar("T")
 
@@ -20,18 +20,8 @@ class NoThread(Exception):
     """The system has refused a new thread, for example at a limit of tasks. The message is a clause for users."""
 
 
-class Job(NamedTuple, Generic[T]):
-    """A call that has been started.
-
-    :ivar result: fires in the thread of the reactor.
-    """
-
-    thread: Thread
-    result: Deferred[T]
-
-
-def in_thread(reactor: Any, call: Callable[[], T], name: str = "notify") -> Job[T]:
-    """Start a call in a new thread. The result fails if the call raises an exception.
+def in_thread(reactor: Any, call: Callable[[], T], name: str = "notify") -> Deferred[T]:
+    """Start a call in a new thread. The result fires in the reactor, and fails if the call raises an exception.
 
     :raises NoThread: the call was not started.
     """
@@ -48,4 +38,4 @@ def in_thread(reactor: Any, call: Callable[[], T], name: str = "notify") -> Job[
         thread.start()
     except RuntimeError:
         raise NoThread("the daemon can't start another thread") from None
-    return Job(thread, result)
+    return result

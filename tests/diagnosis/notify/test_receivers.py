@@ -2,9 +2,7 @@
 
 import logging
 import os
-import socketserver
 import ssl
-import threading
 import time
 from email.utils import formatdate
 from logging.handlers import BufferingHandler
@@ -15,6 +13,7 @@ import requests
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
+from tests.support.mail_server import MailServer
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
@@ -23,33 +22,6 @@ from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.receivers_file import read_receivers
 
 REDIRECTED = "it redirected the message to another page, such as a login; use the final address"
-
-
-class MailSession(socketserver.StreamRequestHandler):
-    """Refuses each password, and the address ``gone``."""
-
-    def handle(self) -> None:
-        answers = {b"EHLO": b"250-hello\r\n250 AUTH PLAIN", b"AUTH": b"535 wrong", b"QUIT": b"221 bye"}
-        self.wfile.write(b"220 hello\r\n")
-        for line in self.rfile:
-            command = line[:4].upper()
-            if command == b"DATA":
-                self.wfile.write(b"354 go on\r\n")
-                while self.rfile.readline() not in (b".\r\n", b""):
-                    pass
-            answer = b"550 unknown" if b"<gone@" in line else answers.get(command, b"250 ok")
-            self.wfile.write(answer + b"\r\n")
-
-
-class MailServer(socketserver.ThreadingTCPServer):
-    daemon_threads = True
-
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
-        super().__init__(("127.0.0.1", 0), MailSession)
-        if tls is not None:
-            self.socket = tls.wrap_socket(self.socket, server_side=True)
-        self.address = f"127.0.0.1:{self.server_address[1]}"
-        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
 
 class ReceiverTests(SynchronousTestCase):
@@ -166,25 +138,19 @@ class ReceiverTests(SynchronousTestCase):
         context.load_cert_chain(*authority.signed("127.0.0.1"))
         webhook = Webhook(tls=context)
         self.addCleanup(webhook.close)
-        mail = self.mail_server(context)
+        mail = MailServer(self, context)
         urls = (f"jsons://127.0.0.1:{webhook.port}/", f"mailtos://{mail.address}?from=a@b.example&mode=ssl")
         for url in urls:
             self.assertIn("its TLS certificate is not trusted (self", str(self.attempt(url).error))
         with mock.patch.dict(os.environ, SSL_CERT_FILE=str(authority.path), REQUESTS_CA_BUNDLE=str(authority.path)):
             self.assertEqual([self.attempt(url).error for url in urls], [None, None])
 
-    def mail_server(self, tls: ssl.SSLContext | None = None) -> MailServer:
-        server = MailServer(tls)
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
-        return server
-
     def test_a_wrong_password_is_named(self) -> None:
-        attempt = self.attempt(f"mailto://user:{SECRET}@{self.mail_server().address}?from=a@b.example")
+        attempt = self.attempt(f"mailto://user:{SECRET}@{MailServer(self).address}?from=a@b.example")
         self.assertEqual(attempt.error, "the mail server refused the user or the password with code 535")
 
     def test_a_mail_that_one_recipient_has_got_is_partly_sent(self) -> None:
-        url = f"mailto://{self.mail_server().address}?from=a@b.example"
+        url = f"mailto://{MailServer(self).address}?from=a@b.example"
         for recipients, is_partly_sent in (
             ("to=gone@b.example", False),
             ("to=gone@b.example,oncall@b.example", True),

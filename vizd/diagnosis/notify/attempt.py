@@ -22,7 +22,10 @@ from urllib3.util import Retry
 
 from vizd.diagnosis.notify.connection_errors import causes_of, describe_connection_error
 
-__all__ = ["Attempt", "observe_attempt", "watch_libraries"]
+__all__ = ["HAND_OVER_FAILURES", "Attempt", "observe_attempt", "watch_libraries"]
+
+HAND_OVER_FAILURES = 3
+"""After so many failures in a row at one receiver, another daemon may take over: the fault can be on this host."""
 
 _LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
 """Apprise, and the libraries that it sends with. Their log lines and warnings can contain a URL."""
@@ -44,11 +47,13 @@ class Attempt:
     :ivar error: why it has failed; ``None`` if it has not.
     :ivar is_partly_sent: it has failed, but one of several recipients has accepted it.
     :ivar retry_after_s: the pause that the server has asked for.
+    :ivar is_unreachable: an HTTP server has not accepted the TCP connection in time.
     """
 
     error: str | None = None
     is_partly_sent: bool = False
     retry_after_s: float = 0
+    is_unreachable: bool = False
 
     @property
     def has_arrived(self) -> bool:
@@ -152,7 +157,11 @@ def _send_observed(self: requests.Session, request: requests.PreparedRequest, **
     if attempt is None:
         return _send_request(self, request, **options)
     earlier_error = attempt.error
-    response = _send_request(self, request, **options)
+    try:
+        response = _send_request(self, request, **options)
+    except requests.ConnectTimeout:
+        attempt.is_unreachable = True
+        raise
     if response.status_code >= HTTPStatus.MULTIPLE_CHOICES:
         attempt.error = f"it answered with HTTP status {response.status_code}"
         attempt.retry_after_s = _retry_after_s(response)

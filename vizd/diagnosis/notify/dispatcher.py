@@ -17,7 +17,7 @@ from twisted.internet.interfaces import IReactorTime
 from twisted.logger import Logger
 
 from vizd.diagnosis.incidents.incident import Incident
-from vizd.diagnosis.notify.attempt import Attempt
+from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.schedule import Schedule
@@ -37,8 +37,6 @@ _HAND_OVER_S = 2
 """At the stop, the store gets this further time to save the state and to release the lease."""
 _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
-_MAX_FAILURES = 3
-"""After so many failures in a row at one receiver, another daemon may take over: the fault can be on this host."""
 
 R = TypeVar("R", bound=Addressee)
 R_contra = TypeVar("R_contra", bound=Addressee, contravariant=True)
@@ -189,7 +187,7 @@ class Dispatcher(Generic[R]):
     async def _offer_lease_if_failing(self) -> None:
         """Let another daemon take over until the next tick, if a receiver keeps failing here."""
         term = self._term
-        if term is None or max(term.failures.values(), default=0) < _MAX_FAILURES:
+        if term is None or max(term.failures.values(), default=0) < HAND_OVER_FAILURES:
             return
         # The other daemon would repeat a message whose result is not stored yet.
         is_sending = any(not delivery.called for delivery in self._deliveries.values())

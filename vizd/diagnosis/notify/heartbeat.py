@@ -107,7 +107,7 @@ class Heartbeat(Service):
         except NoThread as error:
             self._record_answer(str(error))
             return
-        self._request_done = job.result.addCallback(self._record_answer)
+        self._request_done = job.addCallback(self._record_answer)
 
     def _request(self) -> str | None:
         """Request the URL, and return why that has failed; or ``None``."""

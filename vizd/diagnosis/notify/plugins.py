@@ -30,7 +30,7 @@ class Adapter:
 
     attributes: tuple[str, ...] = (
         "mark_delivered", "socket_read_timeout", "resolve_format", "overflow_mode", "overflow_buffer",
-        "overflow_amalgamate_title", "body_maxlen", "title_maxlen",
+        "overflow_amalgamate_title", "body_maxlen", "title_maxlen", "socket_connect_timeout",
     )  # fmt: skip
     priorities: Mapping[str, object] = {}
     """By the type of a message."""

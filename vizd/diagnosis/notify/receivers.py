@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 from urllib.parse import parse_qsl
 
-from vizd.diagnosis.notify.attempt import Attempt, observe_attempt
+from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, observe_attempt
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.plugins import Pager, adapter_of, load_plugin
@@ -23,7 +23,7 @@ _VARIABLE_MISTAKE = "seems to have a variable, which is not replaced; write its 
 _KEY_DIGITS = 8
 """A key has so many digits of the hash of the URL: enough to tell receivers apart, and too few to reveal a secret."""
 _SLOW_ANSWER_S = 25
-"""Apprise waits 4 s for an answer. A receiver that has once needed more gets this time from then on.
+"""Apprise waits 4 s for each step, or 15 s for mail. A receiver that has once needed more gets this time from then on.
 
 Otherwise each attempt would count as failed, and bring it another copy.
 """
@@ -71,6 +71,8 @@ class Receiver:
         """A plugin that is kept for the next message, because it has a session."""
         self._is_slow = False
         """Whether an answer has ever timed out."""
+        self._unreachable_count = 0
+        """The number of attempts in a row whose TCP connection has timed out."""
         self.is_pager = isinstance(self._adapter, Pager) and self._adapter.closes_alerts(self._parameters)
         self.fixed_alert = self._adapter.fixed_key(plugin) if isinstance(self._adapter, Pager) else None
         mistake = self._adapter.probable_mistake(plugin, url, self._parameters)
@@ -98,7 +100,19 @@ class Receiver:
         attempt = observe_attempt(partial(self._notify, message), trusts_redirects=trusts_redirects)
         if attempt.error == NO_ANSWER:
             self._is_slow = True
+        self._unreachable_count = self._unreachable_count + 1 if attempt.is_unreachable else 0
         return attempt
+
+    def _set_timeouts(self, plugin: Any) -> None:
+        """Set the time for each step of a delivery. A URL sets its own with ``rto`` (read) and ``cto`` (connect)."""
+        if self._is_slow and "rto" not in self._parameters:
+            plugin.socket_read_timeout = _SLOW_ANSWER_S
+        # The network of this host may be down. Longer attempts would then delay the daemon that takes over.
+        awaits_hand_over = 0 < self._unreachable_count < HAND_OVER_FAILURES
+        if "cto" in self._parameters or awaits_hand_over:
+            return
+        # Apprise uses its timeout for connecting also for a TLS handshake, and for each answer of a mail server.
+        plugin.socket_connect_timeout = max(plugin.socket_connect_timeout, plugin.socket_read_timeout)
 
     def _notify(self, message: Message, note_accepted: Callable[[], None]) -> bool:
         """Hand a message to Apprise, and return whether all recipients have accepted it."""
@@ -106,9 +120,7 @@ class Receiver:
         # throttle waits for an hour after the end of summer time.
         plugin = self._logged_in_plugin or load_plugin(self._url)
         self._logged_in_plugin = None
-        # ``rto`` is the parameter with which a URL sets its own timeout.
-        if self._is_slow and "rto" not in self._parameters:
-            plugin.socket_read_timeout = _SLOW_ANSWER_S
+        self._set_timeouts(plugin)
 
         def mark_delivered(recipient: object, per_message: bool = False) -> None:
             # With ``per_message``, only an image has arrived.

@@ -160,7 +160,7 @@ class FileStore(Store):
 
     async def _in_thread(self, call: Callable[[], T]) -> T:
         try:
-            return await in_thread(self._reactor, call).result
+            return await in_thread(self._reactor, call)
         except NoThread as error:
             raise StoreUnavailable(str(error)) from error
 

@@ -1,15 +1,16 @@
 """Sends each message in a thread of its own, and counts and logs the results."""
 
 from collections.abc import Sequence
-from threading import Thread
+from dataclasses import dataclass
 from typing import Any, Literal, get_args
 
-from twisted.internet.defer import DeferredLock
+from twisted.internet.defer import Deferred, DeferredLock
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.logger import Logger
 
 from vizd.diagnosis.notify.attempt import Attempt
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.pace import MAX_RETRY_S
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.util.thread import NoThread, in_thread
 
@@ -19,8 +20,23 @@ _logger = Logger("vizd.notify")
 
 SEND_TIMEOUT_S = 30
 """Apprise limits each step. This limit is for a receiver that sends its answer byte by byte."""
+_LATE_SUCCESS_S = 2 * MAX_RETRY_S
+"""A delivery that succeeds after its timeout counts for a retry within this time. Later, an equal message is new."""
 
 _Result = Literal["sent", "failed", "dropped"]
+
+
+@dataclass(slots=True)
+class _Delivery:
+    """The work of one thread.
+
+    :ivar attempt: ``None`` while the thread runs, and if it has raised an error.
+    :ivar ended_s: by the clock of the reactor; ``None`` while the thread runs.
+    """
+
+    message: Message
+    attempt: Attempt | None = None
+    ended_s: float | None = None
 
 
 class ThreadTransport:
@@ -36,8 +52,8 @@ class ThreadTransport:
             for result in get_args(_Result):
                 self.counts[_count_key(receiver, result)] = 0
         self._reactor = reactor
-        self._threads: dict[Receiver, Thread] = {}
-        """The thread of each message that is being sent, or that has timed out and may still be running."""
+        self._overdue: dict[Receiver, _Delivery] = {}
+        """The last delivery to a receiver, if it has timed out. Its thread can't be stopped."""
         self._locks = {receiver: DeferredLock() for receiver in receivers}
 
     def report_dropped(self, receiver: Receiver, count: int) -> None:
@@ -51,7 +67,7 @@ class ThreadTransport:
         """Send a message, and return what has happened."""
         # Several dispatchers can have a message for the receiver, and it sends one at a time.
         async with self._locks[receiver]:
-            attempt = await self._attempt_in_thread(receiver, message)
+            attempt = self._result_of_overdue(receiver, message) or await self._attempt_in_thread(receiver, message)
         name = str(receiver)
         if attempt.has_arrived:
             self.counts[_count_key(receiver, "sent")] += 1
@@ -64,21 +80,42 @@ class ThreadTransport:
             )
         return attempt
 
-    async def _attempt_in_thread(self, receiver: Receiver, message: Message) -> Attempt:
+    def _result_of_overdue(self, receiver: Receiver, message: Message) -> Attempt | None:
+        """Return the result for a message if an overdue delivery decides it; ``None`` if it has to be sent."""
+        delivery = self._overdue.get(receiver)
+        if delivery is None:
+            return None
         # A receiver has at most one thread, even if that never ends.
-        if receiver in self._threads and self._threads[receiver].is_alive():
+        if delivery.ended_s is None:
             return Attempt("it has not finished its answer to an earlier message")
+        del self._overdue[receiver]
+        # Several slow steps can add up to more than the timeout. Each retry would then deliver another copy.
+        is_retry = message == delivery.message and self._reactor.seconds() - delivery.ended_s <= _LATE_SUCCESS_S
+        if is_retry and delivery.attempt is not None and delivery.attempt.has_arrived:
+            return delivery.attempt
+        return None
+
+    async def _attempt_in_thread(self, receiver: Receiver, message: Message) -> Attempt:
         try:
             job = in_thread(self._reactor, lambda: receiver.attempt(message))
         except NoThread as error:
             return Attempt(str(error))
-        self._threads[receiver] = job.thread
+        delivery = _Delivery(message)
+
+        def note_end(outcome: Any) -> Any:
+            delivery.ended_s = self._reactor.seconds()
+            if isinstance(outcome, Attempt):
+                delivery.attempt = outcome
+            return outcome
+
+        # The timeout cancels only this Deferred, so that a late end is still noted.
+        waiting: Deferred[Attempt] = Deferred()
+        job.addBoth(note_end).addCallbacks(waiting.callback, waiting.errback)
         try:
-            attempt = await job.result.addTimeout(SEND_TIMEOUT_S, self._reactor)
+            return await waiting.addTimeout(SEND_TIMEOUT_S, self._reactor)
         except TimedOut:
+            self._overdue[receiver] = delivery
             return Attempt(f"it has not answered within {SEND_TIMEOUT_S} s")
-        del self._threads[receiver]
-        return attempt
 
 
 def _count_key(receiver: Receiver, result: _Result) -> tuple[str, str, str]:

@@ -1,0 +1,142 @@
+"""Receivers that are slow at one step of a delivery, or hang. The first timeouts of Apprise are shortened."""
+
+import socket
+import ssl
+import threading
+from pathlib import Path
+
+from apprise import URLBase
+from twisted.internet.defer import Deferred, ensureDeferred
+from twisted.trial.unittest import SynchronousTestCase
+from urllib3.util import connection
+
+from tests.support.certificates import Authority
+from tests.support.mail_server import MailServer
+from tests.support.notifications import ThreadsClock
+from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.tcp_proxy import Proxy
+from tests.support.web.webhook import Webhook
+from vizd.diagnosis.notify import receivers
+from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, watch_libraries
+from vizd.diagnosis.notify.connection_errors import NO_ANSWER
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.plugins import load_plugin
+from vizd.diagnosis.notify.receivers import Receiver
+from vizd.diagnosis.notify.transport import SEND_TIMEOUT_S, ThreadTransport
+
+FIRST_TIMEOUT_S = 0.05
+SLOW_STEP_S = 0.2
+PAGE = Message("Title", "Body", "failure")
+MAIL_URL = "mailto://127.0.0.1:{}?from=a@b.example"
+
+
+def receiver_of(url: str) -> Receiver:
+    watch_libraries()
+    return Receiver(url, line=1, cluster_name="")
+
+
+class SlowStepTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        mail_plugin = type(load_plugin(MAIL_URL.format(25)))
+        self.patch(mail_plugin, "socket_connect_timeout", FIRST_TIMEOUT_S)
+        self.patch(URLBase, "socket_connect_timeout", FIRST_TIMEOUT_S)
+        self.patch(URLBase, "socket_read_timeout", FIRST_TIMEOUT_S)
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.tls.load_cert_chain(*Authority(Path(self.mktemp()).absolute()).signed("127.0.0.1"))
+
+    def slow_handshake(self, parameters: str = "") -> Receiver:
+        self.webhook = Webhook(tls=self.tls)
+        self.addCleanup(self.webhook.close)
+        self.proxy = Proxy(self.webhook.port, connect_s=SLOW_STEP_S)
+        self.addCleanup(self.proxy.close)
+        return receiver_of(f"jsons://127.0.0.1:{self.proxy.port}/?verify=no{parameters}")
+
+    def slow_confirmation(self, parameters: str = "") -> Receiver:
+        self.mail = MailServer(self)
+        self.mail.before_confirming = lambda: threading.Event().wait(SLOW_STEP_S)
+        self.proxy = Proxy(self.mail.port)
+        self.addCleanup(self.proxy.close)
+        return receiver_of(MAIL_URL.format(self.proxy.port) + parameters)
+
+    def time_out(self, receiver: Receiver) -> None:
+        self.proxy.stall(self.proxy.down)
+        self.assertEqual(receiver.send(PAGE), NO_ANSWER)
+        self.proxy.heal()
+
+    def test_a_slow_step_succeeds_after_the_first_timeout(self) -> None:
+        for create in (self.slow_handshake, self.slow_confirmation):
+            receiver = create()
+            self.time_out(receiver)
+            self.assertIsNone(receiver.send(PAGE))
+        self.assertEqual((len(self.webhook.posts), self.mail.mail_count), (1, 1))
+
+    def test_with_rto_it_succeeds_at_once(self) -> None:
+        for create in (self.slow_handshake, self.slow_confirmation):
+            self.assertIsNone(create("&rto=20").send(PAGE))
+        self.assertEqual((len(self.webhook.posts), self.mail.mail_count), (1, 1))
+
+    def connect_timeouts(self) -> list[float]:
+        """Return a list that receives the timeout of each further HTTP connection."""
+        timeouts_s = []
+        create_connection = connection.create_connection
+
+        def record(address: tuple[str, int], timeout_s: float, **options: object) -> socket.socket:
+            timeouts_s.append(timeout_s)
+            return create_connection(address, timeout_s, **options)
+
+        self.patch(connection, "create_connection", record)
+        return timeouts_s
+
+    def test_cto_wins(self) -> None:
+        timeouts_s = self.connect_timeouts()
+        receiver = self.slow_handshake("&rto=20&cto=0.02")
+        self.time_out(receiver)
+        self.time_out(receiver)
+        self.assertEqual(timeouts_s, [0.02, 0.02])
+
+    def test_a_host_that_drops_packets_gets_more_time_only_when_another_daemon_could_take_over(self) -> None:
+        self.patch(receivers, "_SLOW_ANSWER_S", SLOW_STEP_S)
+        full = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0))
+        self.enterContext(socket.create_connection(full.getsockname()))
+        timeouts_s = self.connect_timeouts()
+        receiver = receiver_of(f"json://127.0.0.1:{full.getsockname()[1]}/")
+        for _ in range(HAND_OVER_FAILURES + 1):
+            self.assertEqual(receiver.send(PAGE), NO_ANSWER)
+        self.assertEqual(timeouts_s, [FIRST_TIMEOUT_S] * HAND_OVER_FAILURES + [SLOW_STEP_S])
+
+
+class OverdueDeliveryTests(SynchronousTestCase):
+    """A mail is confirmed only after the limit for a whole delivery."""
+
+    def setUp(self) -> None:
+        may_confirm = threading.Event()
+        self.mail = MailServer(self)
+        self.mail.before_confirming = lambda: may_confirm.wait(TIMEOUT_S)
+        self.receiver = receiver_of(MAIL_URL.format(self.mail.port))
+        self.clock = ThreadsClock()
+        self.transport = ThreadTransport([self.receiver], self.clock)
+        first = self.start(PAGE)
+        self.clock.advance(SEND_TIMEOUT_S)
+        self.assertEqual(self.successResultOf(first).error, "it has not answered within 30 s")
+        self.assertIn("has not finished", self.successResultOf(self.start(PAGE)).error)
+        may_confirm.set()
+        self.clock.run(0)
+
+    def start(self, message: Message) -> "Deferred[Attempt]":
+        return ensureDeferred(self.transport.send(self.receiver, message))
+
+    def mails_after(self, message: Message) -> int:
+        sending = self.start(message)
+        self.clock.run(0)
+        self.assertIsNone(self.successResultOf(sending).error)
+        return self.mail.mail_count
+
+    def test_it_counts_for_one_retry(self) -> None:
+        self.assertEqual([self.mails_after(PAGE), self.mails_after(PAGE)], [1, 2])
+
+    def test_another_message_is_sent(self) -> None:
+        self.assertEqual(self.mails_after(PAGE._replace(body="Worse")), 2)
+
+    def test_an_equal_message_is_sent_an_hour_later(self) -> None:
+        self.clock.advance(3_600)
+        self.assertEqual(self.mails_after(PAGE), 2)
