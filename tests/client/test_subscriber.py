@@ -554,6 +554,47 @@ class AsyncioTests(Cases, TestCase):
 
         run_stepped(talk)
 
+    def check_reads_with_a_timeout(self, *, timeout_s: int, busy_s: int, expected_s: int) -> None:
+        """A quiet connection has to stay, and a silent one has to be replaced after ``expected_s``."""
+        proxy = self.proxy(self.daemon().http_port)
+
+        async def read(loop: SteppedLoop, stream: Follower) -> Message | None:
+            await loop.advance(busy_s)
+            reading = asyncio.ensure_future(asyncio.wait_for(anext(aiter(stream)), timeout_s))
+            await loop.advance(0)
+            await loop.advance(timeout_s)
+            with contextlib.suppress(TimeoutError):
+                return await reading
+
+        async def talk(loop: SteppedLoop) -> None:
+            async with self.make(f"http://127.0.0.1:{proxy.port}", Subscription(state="none", types="swim")) as stream:
+                await anext(aiter(stream))
+                socket = stream._connection._socket
+                for _ in range(20):
+                    self.assertIsNone(await read(loop, stream))
+                    await loop.until(lambda: not socket.pending_pings)
+                await stream.ping()
+                self.assertIsInstance(await anext(aiter(stream)), Pong)
+                proxy.stall(proxy.up, proxy.down)
+                deadline_s = loop.time() + expected_s
+                while (message := await read(loop, stream)) is None:
+                    self.assertLessEqual(loop.time(), deadline_s)
+                self.assertGreaterEqual(loop.time(), deadline_s)
+                self.assertIn("no answer for 60 s", message.reason)
+                proxy.heal()
+                self.assertIsInstance(await anext(aiter(stream)), Connected)
+
+        run_stepped(talk)
+
+    def test_reads_with_a_timeout_notice_a_silent_daemon(self) -> None:
+        self.check_reads_with_a_timeout(timeout_s=5, busy_s=0, expected_s=60)
+
+    def test_the_time_between_short_reads_counts_as_silence(self) -> None:
+        self.check_reads_with_a_timeout(timeout_s=1, busy_s=20, expected_s=63)
+
+    def test_a_long_pause_between_reads_counts_as_one_period(self) -> None:
+        self.check_reads_with_a_timeout(timeout_s=1, busy_s=99, expected_s=300)
+
 
 class TwistedTests(Cases, TestCase):
     """``TxSubscriber``."""

@@ -41,30 +41,53 @@ class _Connection:
 
     It sends pings only while the program waits for a message. The keepalive of ``websockets`` would disconnect a busy
     program: when the queue of messages is full, the library reads nothing, not even a pong.
+
+    A program that reads with a timeout cancels ``receive``. So the silence is measured across the calls.
     """
 
     def __init__(self, socket: ClientConnection) -> None:
         self._socket = socket
+        self._loop = asyncio.get_running_loop()
+        self._period_start_s = self._loop.time()
+        """The time of the last message, or of the last check of the silence."""
+        self._pong: asyncio.Future[float] | None = None
+        """For the newest ping since the last message."""
+        self._pong_waits = 0
 
     async def receive(self) -> str | bytes:
-        pong: asyncio.Future[float] | None = None
-        pong_waits = 0
         while True:
             try:
-                async with asyncio.timeout(PING_AFTER_S):
-                    return await self._socket.recv()
+                async with asyncio.timeout_at(self._period_start_s + PING_AFTER_S):
+                    message = await self._socket.recv()
             except TimeoutError:
-                pong_waits += 1
+                await self._check_silence()
             except ConnectionClosed:
                 raise self._ended() from None
-            awaits_pong = pong is not None and not pong.done()
-            if not awaits_pong:
-                pong = await self._ping()
-                pong_waits = 0
-            elif pong_waits >= MAX_PONG_WAITS:
-                # The silence includes the period before the ping.
-                silent_s = (pong_waits + 1) * PING_AFTER_S
-                raise ConnectionEnded(f"no answer for {silent_s:g} s")
+            else:
+                self._period_start_s = self._loop.time()
+                self._pong = None
+                return message
+
+    async def _check_silence(self) -> None:
+        """Process a period without a message: send a ping, or count the wait for its pong.
+
+        :raises ConnectionEnded: the pong is overdue.
+        """
+        # However long the program was busy, that time counts as one period.
+        self._period_start_s = self._loop.time()
+        if self._pong is None or self._pong.done():
+            self._pong_waits = 0
+            self._pong = await self._ping()
+            return
+        self._pong_waits += 1
+        if self._is_pong_overdue:
+            # The silence includes the period before the ping.
+            silent_s = (self._pong_waits + 1) * PING_AFTER_S
+            raise ConnectionEnded(f"no answer for {silent_s:g} s")
+
+    @property
+    def _is_pong_overdue(self) -> bool:
+        return self._pong_waits >= MAX_PONG_WAITS
 
     async def _ping(self) -> asyncio.Future[float]:
         """Send a ping, and return a future for its pong."""
@@ -84,7 +107,12 @@ class _Connection:
             raise self._ended() from None
 
     async def close(self) -> None:
-        await self._socket.close()
+        if self._is_pong_overdue:
+            # A close frame would get no answer either. If the program's timeout cancelled the wait for that answer,
+            # the socket would stay open, and the program would get no ``Disconnected``.
+            self._socket.transport.abort()
+        else:
+            await self._socket.close()
 
 
 class Subscriber(Follower):
