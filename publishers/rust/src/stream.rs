@@ -19,7 +19,10 @@ use crate::windows::Windows;
 /// The daemon expects a message a second.
 const HEARTBEAT: Duration = Duration::from_millis(900);
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 1 << 20;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const TCP_TIMEOUT: Duration = Duration::from_secs(5);
+/// For DNS, TCP and TLS together: `TCP_TIMEOUT`, and the 10 s that the daemon allows for a handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+const WELCOME_TIMEOUT: Duration = Duration::from_secs(5);
 /// Messages between the buffer and HTTP/2. Only a few, because the buffer's limit does not include them.
 const QUEUED_MESSAGES: usize = 2;
 
@@ -31,7 +34,7 @@ const STEADY_STREAM: Duration = Duration::from_secs(1);
 /// Returns when the publisher is closed and all is stored, or when another process has this identity.
 pub(crate) async fn run(endpoint: Endpoint, authorization: Option<MetadataValue<Ascii>>, shared: Arc<Shared>) {
     let endpoint = endpoint
-        .connect_timeout(CONNECT_TIMEOUT)
+        .connect_timeout(TCP_TIMEOUT)
         .http2_keep_alive_interval(Duration::from_secs(10)) // Detects a dead connection.
         .keep_alive_timeout(Duration::from_secs(5));
     let mut backoff = FIRST_BACKOFF;
@@ -66,7 +69,7 @@ async fn stream(
     authorization: Option<&MetadataValue<Ascii>>,
     shared: &Shared,
 ) -> Result<(), Status> {
-    let channel = endpoint.connect().await.map_err(|why| Status::unavailable(root_cause(&why)))?;
+    let channel = connect(endpoint).await?;
     let (requests, queue) = mpsc::channel(QUEUED_MESSAGES);
     let hello = PublishRequest { message: Some(publish_request::Message::Hello(shared.hello())) };
     requests.try_send(hello).map_err(|why| Status::internal(why.to_string()))?;
@@ -75,7 +78,7 @@ async fn stream(
         request.metadata_mut().insert("authorization", authorization.clone());
     }
     let hello_sent = Instant::now();
-    let (welcome, responses) = timeout(CONNECT_TIMEOUT, send_hello(channel, request))
+    let (welcome, responses) = timeout(WELCOME_TIMEOUT, send_hello(channel, request))
         .await
         .map_err(|_| Status::deadline_exceeded("no Welcome came"))?
         .map_err(with_port_hint)?;
@@ -90,6 +93,17 @@ async fn stream(
         // After the node closes its side of the stream, the daemon closes the other side.
         () = async { write(shared, &windows, requests, max_bytes).await; std::future::pending().await } => unreachable!(),
     }
+}
+
+/// Opens a connection. The `connect_timeout` of tonic does not cover the TLS handshake.
+async fn connect(endpoint: &Endpoint) -> Result<Channel, Status> {
+    let Ok(connected) = timeout(CONNECT_TIMEOUT, endpoint.connect()).await else {
+        let has_tls = endpoint.uri().scheme_str() == Some("https");
+        let step = if has_tls { "the TLS handshake or the DNS lookup" } else { "the DNS lookup" };
+        let limit_s = CONNECT_TIMEOUT.as_secs();
+        return Err(Status::deadline_exceeded(format!("no connection within {limit_s} s: {step} timed out")));
+    };
+    connected.map_err(|why| Status::unavailable(root_cause(&why)))
 }
 
 /// The root cause, such as "Connection refused", where tonic reports only "transport error".

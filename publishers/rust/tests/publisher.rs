@@ -3,10 +3,13 @@
 mod daemon;
 
 use std::sync::mpsc;
+use std::time::Duration;
 
 use daemon::{Daemon, TIMEOUT, wait_until};
 use norikv_vizd_publisher::wire::{RaftEvt, VizEvent, raft_evt, viz_event::Event};
 use norikv_vizd_publisher::{Node, Publisher, now_ms};
+use tokio::time;
+use tonic::transport::{ClientTlsConfig, Endpoint};
 
 fn raft(shard: u32, kind: Option<raft_evt::Kind>) -> VizEvent {
     let event = Some(Event::Raft(RaftEvt { shard, term: 7, kind }));
@@ -78,4 +81,23 @@ async fn a_node_without_swim_reports_itself_as_alive() {
     publisher.report_alive();
     let state = daemon.wait_for("/api/state?types=swim", "Alive");
     assert!(state.contains(r#"{"type":"Swim","data":{"node":1,"kind":"Alive"}}"#), "{state}");
+}
+
+#[tokio::test]
+async fn a_tls_handshake_without_an_answer_is_given_up_and_tried_again() {
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint: Endpoint = format!("https://{}", silent.local_addr().unwrap()).parse().unwrap();
+    let publisher = Publisher::start(endpoint.tls_config(ClientTlsConfig::new()).unwrap(), None, node(), 1_000);
+    let (first, _) = time::timeout(TIMEOUT, silent.accept()).await.unwrap().unwrap();
+    first.readable().await.unwrap(); // The handshake has begun.
+
+    time::pause();
+    time::sleep(Duration::from_secs(6)).await;
+    assert_eq!(publisher.stats().last_error, None, "a slow handshake may continue");
+    time::advance(Duration::from_secs(9)).await;
+    time::resume();
+
+    time::timeout(TIMEOUT, silent.accept()).await.expect("no second attempt").unwrap();
+    let cause = "DeadlineExceeded: no connection within 15 s: the TLS handshake or the DNS lookup timed out";
+    assert_eq!(publisher.stats().last_error.as_deref(), Some(cause));
 }
