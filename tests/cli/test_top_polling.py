@@ -2,6 +2,7 @@
 
 import asyncio
 import io
+import socket
 from collections.abc import Awaitable, Callable
 
 from rich.console import Console
@@ -11,9 +12,10 @@ from tests.support.web.scripted_daemon import Answer, ScriptedDaemon
 from vizd.cli.options import CommonOptions
 from vizd.cli.top import run
 from vizd.cli.top.sections import connection_line
+from vizd.cli.top.verdict import Verdict, verdict_of
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Connected
+from vizd.client.messages import Connected, Summary
 
 
 class PollingTests(SynchronousTestCase):
@@ -40,6 +42,30 @@ class PollingTests(SynchronousTestCase):
             self.assertRegex(self.poll(self.top.read_statuses), f"^partly outdated: .*{reason}")
         self.assertRegex(self.poll(self.top.read_coverage), "^partly outdated")
         self.assertRegex(self.poll(self.top.read_statuses), "^live")
+
+    def verdict_after_a_hang(self, severity: str | None, title: str) -> Verdict:
+        """Show a summary, and request the statuses from a port that answers nothing."""
+        self.prepare(cluster=[{"change": 1, "statuses": []}])
+        counts = {"nodes": {"total": 3, "up": 3}, "shards": {"total": 1, "led": 1}}
+        self.top.model.process_message(Summary(severity=severity, title=title, rest="", also="", short="", **counts), 0)
+        _, port = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()
+
+        async def request() -> None:
+            async with Api(f"http://127.0.0.1:{port}", timeout_s=0.05) as api:
+                await self.top.poll(api, self.top.read_statuses)
+
+        asyncio.run(request())
+        return verdict_of(self.top.model)
+
+    def test_a_healthy_cluster_is_unknown_while_its_daemon_hangs(self) -> None:
+        severity, text = self.verdict_after_a_hang(None, "All 3 nodes are up.")
+        self.assertEqual(severity, "unknown")
+        self.assertRegex(text, "^No current data: .*: timeout$")
+        self.poll(self.top.read_statuses)
+        self.assertEqual(verdict_of(self.top.model), ("well", "All 3 nodes are up."))
+
+    def test_a_known_problem_stays_visible_while_the_daemon_hangs(self) -> None:
+        self.assertEqual(self.verdict_after_a_hang("critical", "A disk is full."), ("critical", "A disk is full."))
 
     def test_an_endpoint_that_an_older_daemon_lacks_is_no_failure(self) -> None:
         self.prepare(timeline=[404])

@@ -43,7 +43,7 @@ class Model:
     :ivar rates: the numbers of events in the last seconds.
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why the live stream is not connected; ``None`` if it is, or if no stream is used.
-    :ivar request_errors: for each kind of request whose last one has failed, the reason.
+    :ivar request_errors: why the last request of a kind has failed, by the name of its method in ``Top``.
     :ivar gap_count: the number of gaps in the stream.
     :ivar is_truncated: whether keys were missing in the state with which the stream has started.
     """
@@ -262,6 +262,11 @@ class Model:
     def request_error(self) -> str | None:
         """Why statuses or measurements are outdated; ``None`` if the last request of each kind has succeeded."""
         return next(iter(self.request_errors.values()), None)
+
+    @property
+    def statuses_error(self) -> str | None:
+        """Why the last request for the statuses has failed; ``None`` if it has not."""
+        return self.request_errors.get("read_statuses")
 
     @property
     def labels(self) -> dict[int, str]:

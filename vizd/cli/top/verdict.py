@@ -34,6 +34,9 @@ def verdict_of(model: Model) -> Verdict:
     if model.summary is None:
         return _infer_verdict(model)
     summary = model.summary
+    # The stream needs a minute to notice a daemon that hangs, and keeps its last summary until then.
+    if not summary.severity and model.statuses_error is not None:
+        return Verdict("unknown", f"No current data: {model.statuses_error}")
     return Verdict(_severity_of(summary), join_sentences(summary.title, summary.rest, summary.also))
 
 
@@ -80,6 +83,8 @@ def _missing_data_text(model: Model) -> str | None:
     """Return why the lack of findings does not prove that all is well; ``None`` if it does."""
     if model.connection_error is not None:
         return f"No data: {model.connection_error}"
+    if model.statuses_error is not None:
+        return f"No current data: {model.statuses_error}"
     if not model.nodes:
         return "No node has published anything yet."
     labels = model.labels
