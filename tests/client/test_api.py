@@ -47,6 +47,12 @@ class ApiTests(TestCase):
         self.assertNotIn("\n", str(refused.exception))
         return refused.exception
 
+    def test_a_silent_daemon_is_a_timeout_with_and_without_tls(self) -> None:
+        _, port = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()
+        for scheme in ("http", "https"):
+            error = self.error_of(port, Api.stats, scheme=scheme, timeout_s=0.5)
+            self.assertEqual((str(error), error.retryable), (f"{scheme}://127.0.0.1:{port}/api/stats: timeout", True))
+
     def test_each_endpoint_has_a_method(self) -> None:
         daemon = self.daemon()
         publisher = daemon.publisher()

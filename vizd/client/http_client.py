@@ -185,6 +185,9 @@ class HttpClient:
     def _request_error(self, url: str, error: httpx.HTTPError) -> DaemonError:
         if isinstance(error, httpx.ConnectError | httpx.ConnectTimeout):
             tls_failure = find_tls_error(error)
+            if tls_failure is not None and isinstance(error, httpx.ConnectTimeout):
+                # The port has accepted the connection, and then was silent. That is no failure of TLS.
+                return DaemonError(f"{url}: {_error_text(error)}", retryable=True)
             if tls_failure is not None:
                 return tls_error(self._address.url, tls_failure)
             return DaemonError(f"no daemon at {self._address.url}: {_error_text(error)}", retryable=True)
