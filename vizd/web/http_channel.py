@@ -24,6 +24,7 @@ from vizd.util.debug_lines import DEBUG_FILTER
 from vizd.web.connections import Connections
 from vizd.web.log_text import host_of
 from vizd.web.scheduling import IterationLimit
+from vizd.web.tcp_progress import StallTimeout
 from vizd.web.write_buffer import call_when_sent
 
 __all__ = [
@@ -94,6 +95,7 @@ class SharedLimits(Protocol):
     connections: Connections
     request_limit: IterationLimit
     refusals: Counter[str]
+    reactor: Any
 
     def report_grpc_client(self, first_bytes: bytes, peer: Any) -> bool:
         """Return whether a new connection is one of gRPC. If so, count it, and log the right port."""
@@ -125,6 +127,8 @@ class HttpConnection(HTTPChannel):
     site: SharedLimits
     transport: Any
     _stage = _Stage.NEW
+    _stall_timeout: StallTimeout | None = None
+    """Runs while an idle connection that is being closed sends the rest of its last answer."""
 
     def connectionMade(self) -> None:
         super().connectionMade()
@@ -236,16 +240,35 @@ class HttpConnection(HTTPChannel):
         self.site.connections.mark_waiting(self)
         super().requestDone(request)
 
+    def loseConnection(self) -> None:
+        """Close the connection after the written data. With TLS, this also waits for the client's close_notify."""
+        # Twisted has suspended the timeout for the answer, and does not start it again after the last one.
+        if self.timeOut is None:
+            self.setTimeout(IDLE_TIMEOUT_S)
+        super().loseConnection()
+
     def timeoutConnection(self) -> None:
         """Close an idle connection normally. A timeout in the middle of a request counts as a refusal."""
         if self._stage is _Stage.IDLE:
-            super().timeoutConnection()
+            self._close_idle()
         else:
             self.site.refusals["slow"] += 1
             self._log_refusal("its request has not arrived in time")
             self.close_immediately()
 
+    def _close_idle(self) -> None:
+        """Close the socket when it has taken all data. Twisted's abort after 15 s would cut off a slow reader."""
+        self._stall_timeout = StallTimeout(self.transport, self.site.reactor)
+        self._stall_timeout.start()
+        self.loseConnection()
+        if self.isSecure():
+            # TLS has announced the close. The client may hang, so its answer is not awaited.
+            tcp_transport = self.transport.transport
+            tcp_transport.loseConnection()
+
     def connectionLost(self, reason: Failure = connectionDone) -> None:
+        if self._stall_timeout is not None:
+            self._stall_timeout.stop()
         super().connectionLost(reason)
         # Last, because this can continue a stop. The answer has to be cancelled before the log is closed.
         self.site.connections.remove_connection(self)

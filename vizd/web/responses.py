@@ -6,67 +6,18 @@ says when the next one may be made. The functions after it make and write the sl
 
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import Any, cast
+from typing import Any
 
 import msgspec
 from twisted.internet.defer import Deferred
-from twisted.internet.interfaces import IPushProducer, IReactorTime
-from twisted.internet.task import LoopingCall
+from twisted.internet.interfaces import IPushProducer
 from twisted.web.server import Request
 from zope.interface import implementer
 
-from vizd.web.http_channel import HttpConnection
 from vizd.web.scheduling import ReadScheduler, Urgency
-from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
+from vizd.web.tcp_progress import StallTimeout
 
 __all__ = ["PacedResponse", "json_items", "last_fields", "with_fields", "write_slices"]
-
-CHECK_EVERY_S = 10.0
-"""How often a full socket is checked for progress. A stuck client stays up to this much longer than the timeout."""
-
-
-class _StallTimeout:
-    """Closes the connection of a request if its client acknowledges nothing for ``INACTIVITY_TIMEOUT_S``.
-
-    A full socket alone proves nothing: on a slow connection, it stays full for long although the client reads.
-    """
-
-    def __init__(self, request: Request, reactor: IReactorTime) -> None:
-        self._request = request
-        # The result of the last check, and for how long it has not changed.
-        self._acknowledged_bytes: int | None = None
-        self._stalled_s = 0.0
-        self._check_loop = LoopingCall(self._check_progress)
-        self._check_loop.clock = reactor
-
-    def start(self) -> None:
-        """Start the timeout from zero. It must not be running."""
-        self._acknowledged_bytes = self._read_acknowledged_bytes()
-        self._stalled_s = 0.0
-        self._check_loop.start(CHECK_EVERY_S, now=False)
-
-    def stop(self) -> None:
-        """Stop the timeout if it is running."""
-        if self._check_loop.running:
-            self._check_loop.stop()
-
-    def _read_acknowledged_bytes(self) -> int | None:
-        connection = socket_of(self._request.channel.transport)
-        if connection is None:
-            return None
-        return acknowledged_bytes(connection)
-
-    def _check_progress(self) -> None:
-        acknowledged = self._read_acknowledged_bytes()
-        if acknowledged != self._acknowledged_bytes:
-            self._acknowledged_bytes = acknowledged
-            self._stalled_s = 0.0
-            return
-        self._stalled_s += CHECK_EVERY_S
-        if self._stalled_s >= INACTIVITY_TIMEOUT_S:
-            self.stop()
-            # ``make_site`` makes every channel an ``HttpConnection``.
-            cast(HttpConnection, self._request.channel).close_immediately()
 
 
 @implementer(IPushProducer)
@@ -80,7 +31,7 @@ class PacedResponse:
         self._read_scheduler = read_scheduler
         # While the socket is full: fires when it accepts data again.
         self._resumed: Deferred[None] | None = None
-        self._stall_timeout = _StallTimeout(request, read_scheduler.reactor)
+        self._stall_timeout = StallTimeout(request.channel.transport, read_scheduler.reactor)
         request.registerProducer(self, True)
         request.notifyFinish().addBoth(lambda _: self._stall_timeout.stop())
 
