@@ -1,5 +1,6 @@
 """Tests of ``vizd.client.publisher`` whose calls a signal handler interrupts, or whose thread is blocked."""
 
+import asyncio
 import contextlib
 import logging
 import math
@@ -7,7 +8,7 @@ import signal
 import sys
 import threading
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from itertools import count
 from queue import SimpleQueue
 from types import FrameType
@@ -187,6 +188,52 @@ class SignalTests(PeerTestCase):
         publisher.cancel()
         self.assertFalse(publisher.close(PATIENCE_S))
         self.assertEqual(peer.stored, [])
+
+    def test_cancel_during_the_wait_for_a_late_close_keeps_a_further_close_from_connecting(self) -> None:
+        is_cancelled = threading.Event()
+        calls = SimpleQueue()
+
+        def token() -> str:
+            is_first = not is_cancelled.is_set()
+            calls.put(None)
+            if is_first:
+                is_cancelled.wait(PATIENCE_S)
+                raise ValueError("no token yet")
+            return "secret"
+
+        def cancel_in_wait(frame: FrameType, _event: str, _argument: object) -> None:
+            if frame.f_code is Future.result.__code__:
+                sys.setprofile(None)
+                publisher.cancel()
+                is_cancelled.set()
+
+        self.patch(publisher_module, "_OVERTIME_S", 0.05)
+        peer = self.converse()
+        publisher = self.create(peer.target, token=token)
+        publisher.emit(alive(1))
+        publisher.start()
+        calls.get(timeout=PATIENCE_S)
+        self.assertFalse(publisher.close(0))
+        sys.setprofile(cancel_in_wait)
+        self.assertFalse(publisher.close(PATIENCE_S))
+        self.assertEqual((is_cancelled.is_set(), calls.qsize(), peer.stored), (True, 0, []))
+
+    def test_a_further_close_from_its_own_thread_is_refused_and_leaves_the_late_one_running(self) -> None:
+        async def close_on_thread() -> None:
+            publisher.close(PATIENCE_S)
+
+        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        may_send = asyncio.Event()
+        peer = self.converse()
+        thread = PublisherThread()
+        self.addCleanup(thread.stop)
+        publisher = self.create(peer.target, thread=thread, cleared=may_send.wait)
+        self.give_up_closing(publisher)
+        with self.assertRaisesRegex(RuntimeError, "cannot wait for itself"):
+            thread.submit(close_on_thread()).result(PATIENCE_S)
+        thread.call_soon(may_send.set)
+        self.assertTrue(publisher.close(PATIENCE_S))
+        self.assertEqual((peer.stored, publisher.stats.streams), ([alive(1)], 1))
 
     def test_a_further_close_without_time_does_not_cut_a_late_one_short(self) -> None:
         self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
