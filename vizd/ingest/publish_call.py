@@ -6,6 +6,7 @@ reads the messages of the node. All of this runs in the gRPC thread.
 
 import asyncio
 import contextlib
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -16,10 +17,15 @@ from vizd.ingest.registry import KnownPublisher, Stream
 from vizd.ingest.turns import StreamUsage, Turns
 from vizd.wire.vizd_pb2 import Ack, PublishResponse, Rejected, Welcome
 
-__all__ = ["MAX_IN_FLIGHT", "PublishCall", "WindowTimes"]
+__all__ = ["MAX_IN_FLIGHT", "LinkLimit", "PublishCall", "WindowTimes"]
 
 MAX_IN_FLIGHT = 50_000
 """Events that a node may send beyond ``Ack.received_through``: half the inbox, so that one node cannot fill it."""
+SLOW_LINK_IN_FLIGHT = 1_200
+"""The highest advice for a link that has not shown that it is fast. At 64 kbit/s, these events need about 4 s.
+With exactly two ``PIECE_EVENTS``, nodes in a flood settled into unequal shares."""
+_LINK_PERIOD_S = 2.0
+"""A link is measured over this time. It exceeds a round trip, so the advice also grows on a link with a long delay."""
 MAX_REJECTED_LISTED = 16
 """The rejected events that an ack describes. A few examples show what is wrong; the others are only counted."""
 _MAX_UINT32 = 2**32 - 1
@@ -50,6 +56,27 @@ class _Progress(NamedTuple):
     received_through: int
 
 
+class LinkLimit:
+    """Limits the events in flight to those that the link has carried in the last ``_LINK_PERIOD_S``.
+
+    Pings and their answers wait behind these events, and both sides end the connection if that takes 10 s.
+    """
+
+    def __init__(self) -> None:
+        self._answers: deque[tuple[float, int]] = deque()
+        """The time and the ``received_through`` of each answer in the period."""
+        self._received_before: int | None = None
+
+    def renew(self, received_through: int, now_s: float) -> int:
+        """Record an answer, and return the highest advice for it."""
+        if self._received_before is None:
+            self._received_before = received_through
+        self._answers.append((now_s, received_through))
+        while self._answers[0][0] < now_s - _LINK_PERIOD_S:
+            _, self._received_before = self._answers.popleft()
+        return max(received_through - self._received_before, SLOW_LINK_IN_FLIGHT)
+
+
 class PublishCall:
     """An open call, and the answers that the daemon still has to send.
 
@@ -77,6 +104,7 @@ class PublishCall:
         self.is_marked_waiting = False
         self._windows = windows
         self._turns = turns
+        self._link_limit = LinkLimit()
         self._advised_in_flight = 0
         """How many events the last answer has advised the node to send beyond the acked ones; 0: no advice."""
         self._last_acked = _Progress(stored_through=0, received_through=0)
@@ -107,9 +135,10 @@ class PublishCall:
         if unconfirmed_events >= self._advised_in_flight / 2:
             self.ack_needed.set()
 
-    def _renew_advice(self) -> int:
+    def _renew_advice(self, known: KnownPublisher) -> int:
         """Return ``advised_in_flight`` for the next answer, and remember it for ``request_early_ack``."""
-        self._advised_in_flight = min(self._turns.advised_in_flight(self.usage), MAX_IN_FLIGHT)
+        link_limit = self._link_limit.renew(known.received_through, asyncio.get_running_loop().time())
+        self._advised_in_flight = min(self._turns.advised_in_flight(self.usage), link_limit, MAX_IN_FLIGHT)
         return self._advised_in_flight
 
     async def send_welcome(self, known: KnownPublisher) -> None:
@@ -123,7 +152,7 @@ class PublishCall:
             restate=known.restate,
             window_ms=self._windows.length_ms,
             window_left_ms=self._windows.left_ms,
-            advised_in_flight=self._renew_advice(),
+            advised_in_flight=self._renew_advice(known),
         )
         await self.context.write(PublishResponse(welcome=welcome))
 
@@ -138,7 +167,7 @@ class PublishCall:
             rejected=self._rejected,
             rejected_count=min(self._rejected_count, _MAX_UINT32),
             window_left_ms=self._windows.left_ms,
-            advised_in_flight=self._renew_advice(),
+            advised_in_flight=self._renew_advice(known),
             # This lets a node send its gauges last. A watcher must not: they are the evidence for its other events.
             backed_up=self._turns.is_backed_up(self.usage) and not known.publisher.is_of_watcher,
         )
