@@ -13,7 +13,7 @@ import grpc
 
 from vizd.client.credentials import Token
 from vizd.client.fork_lock import FORK_LOCK
-from vizd.client.grpc_calls import Metadata, channel_options, open_async_channel, token_metadata
+from vizd.client.grpc_calls import ChannelOption, Metadata, channel_options, open_async_channel, token_metadata
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
 from vizd.client.stats import PublisherStats
@@ -22,12 +22,22 @@ from vizd.wire.vizd_pb2 import Hello, Welcome
 
 __all__ = ["Sender", "StreamSettings"]
 
-_KEEPALIVE_OPTIONS = (
-    ("grpc.keepalive_time_ms", 10_000),
-    ("grpc.keepalive_timeout_ms", 5_000),
-    ("grpc.http2.max_pings_without_data", 0),
-)
-"""gRPC pings an idle connection, and ends it if the ping is not answered in time."""
+_PING_AFTER_MS = 10_000
+"""gRPC pings a daemon that has sent nothing for this time. The daemon allows one ping in 5 s."""
+_PONG_TIMEOUT_MS = 10_000
+"""The connection ends if a ping has no answer in this time. A ping waits behind the events that are being sent, so 5 s
+would cut a link of 64 kbit/s during a backlog."""
+
+
+def _keepalive_options() -> list[ChannelOption]:
+    """Return the options with which gRPC notices a daemon that hangs, or whose host is gone."""
+    return [
+        ("grpc.keepalive_time_ms", _PING_AFTER_MS),
+        ("grpc.http2.ping_timeout_ms", _PONG_TIMEOUT_MS),
+        # In spite of its name, this limits only the wait for an acknowledgement of TCP.
+        ("grpc.keepalive_timeout_ms", 5_000),
+        ("grpc.http2.max_pings_without_data", 0),
+    ]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -178,7 +188,7 @@ class Sender:
         hello.next_seq = hello.acked_through + 1
         metadata = self._metadata()
         settings = self._settings
-        options = [*channel_options(settings.tls_name, settings.proxy), *_KEEPALIVE_OPTIONS]
+        options = [*channel_options(settings.tls_name, settings.proxy), *_keepalive_options()]
         # Each attempt has a new channel, because an old one has its own backoff.
         async with open_async_channel(settings.target, settings.credentials, options) as channel:
             self._stream = PublishStream(

@@ -156,9 +156,9 @@ class Daemon:
             return response.status, json.loads(response.read() or b"null")
 
     @staticmethod
-    def wait_until(is_so: Callable[[], bool]) -> None:
+    def wait_until(is_so: Callable[[], bool], timeout_s: float = TIMEOUT_S) -> None:
         """Return as soon as ``is_so`` returns true."""
-        give_up_s = time.monotonic() + TIMEOUT_S
+        give_up_s = time.monotonic() + timeout_s
         while not is_so():
             assert time.monotonic() < give_up_s
             time.sleep(0.02)  # Leaves the processor to the daemon.
