@@ -16,7 +16,7 @@ from typing import Any
 
 from tests.support.events.protobuf import alive, reading
 from tests.support.grpc.scripted_peer import PATIENCE_S, QUICK, PeerTestCase
-from vizd.client import publisher as publisher_module
+from vizd.client import life_cycle
 from vizd.client.buffer import SendBuffer
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
@@ -104,7 +104,7 @@ class SignalTests(PeerTestCase):
         peer = self.converse()
         publisher = self.create(peer.target)
         publisher.emit(alive(1))
-        shortened = self.patch(publisher_module, "_OVERTIME_S", 0.1)
+        shortened = self.patch(life_cycle, "_OVERTIME_S", 0.1)
         with self.lines.lock:
             publisher.start()
             # The thread logs that it has connected.
@@ -124,8 +124,8 @@ class SignalTests(PeerTestCase):
             may_return.wait(PATIENCE_S)
             return "secret"
 
-        self.patch(publisher_module, "_OVERTIME_S", 0.05)
-        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        self.patch(life_cycle, "_OVERTIME_S", 0.05)
+        self.patch(life_cycle, "_MIN_LATE_FLUSH_S", PATIENCE_S)
         peer = self.converse()
         publisher = self.create(peer.target, token=token)
         publisher.emit(alive(1))
@@ -142,7 +142,7 @@ class SignalTests(PeerTestCase):
     def give_up_closing(self, publisher: Publisher) -> None:
         """Start a publisher with one event, and close it while its thread waits for the lock of the log handler."""
         publisher.emit(alive(1))
-        shortened = self.patch(publisher_module, "_OVERTIME_S", 0.05)
+        shortened = self.patch(life_cycle, "_OVERTIME_S", 0.05)
         with self.lines.lock:
             publisher.start()
             self.assertTrue(self.lines.is_needed.wait(PATIENCE_S))
@@ -160,7 +160,7 @@ class SignalTests(PeerTestCase):
                 raise ValueError("no token yet")
             return "secret"
 
-        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", 0)
+        self.patch(life_cycle, "_MIN_LATE_FLUSH_S", 0)
         publisher = self.create(target, token=token)
         self.give_up_closing(publisher)
         thread = threads.get(timeout=PATIENCE_S)
@@ -207,7 +207,7 @@ class SignalTests(PeerTestCase):
                 publisher.cancel()
                 is_cancelled.set()
 
-        self.patch(publisher_module, "_OVERTIME_S", 0.05)
+        self.patch(life_cycle, "_OVERTIME_S", 0.05)
         peer = self.converse()
         publisher = self.create(peer.target, token=token)
         publisher.emit(alive(1))
@@ -222,7 +222,7 @@ class SignalTests(PeerTestCase):
         async def close_on_thread() -> None:
             publisher.close(PATIENCE_S)
 
-        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        self.patch(life_cycle, "_MIN_LATE_FLUSH_S", PATIENCE_S)
         may_send = asyncio.Event()
         peer = self.converse()
         thread = PublisherThread()
@@ -236,7 +236,7 @@ class SignalTests(PeerTestCase):
         self.assertEqual((peer.stored, publisher.stats.streams), ([alive(1)], 1))
 
     def test_a_further_close_without_time_does_not_cut_a_late_one_short(self) -> None:
-        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        self.patch(life_cycle, "_MIN_LATE_FLUSH_S", PATIENCE_S)
         peer = self.converse()
         publisher = self.create(peer.target)
         self.give_up_closing(publisher)
@@ -245,7 +245,7 @@ class SignalTests(PeerTestCase):
         self.assertEqual(peer.stored, [alive(1)])
 
     def test_the_stop_of_a_shared_thread_waits_for_a_late_close(self) -> None:
-        self.patch(publisher_module, "_MIN_LATE_FLUSH_S", PATIENCE_S)
+        self.patch(life_cycle, "_MIN_LATE_FLUSH_S", PATIENCE_S)
         peer = self.converse()
         thread = PublisherThread()
         self.give_up_closing(self.create(peer.target, thread=thread))

@@ -14,6 +14,7 @@ Publishing over gRPC
     ``buffer`` and the ``newest_transitions``. On a ``thread``, its ``sender`` opens one ``stream`` after the other,
     which sends them at the times of the ``window_clock``. ``received_status`` tells why a stream has ended,
     ``reconnect`` waits between two streams, and ``stats`` has the counters. ``disk_probe`` reports on the disk.
+    ``life_cycle`` has the states of a publisher, from ``start`` to each kind of end.
 
 Single calls over gRPC
     ``operator_requests`` and ``connected_nodes`` serve ``vizctl`` and the simulator, by means of ``grpc_calls``.

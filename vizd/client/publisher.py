@@ -10,19 +10,14 @@ dropped, the least important ones first, and counted. After a reconnect, the pub
 daemon has not stored. A daemon that has lost its log also gets the newest transition of each key again.
 
 ``Publisher`` adds the events to an ``Outbox``, which has the ``SendBuffer``. On a ``PublisherThread``, a ``Sender``
-takes them from there.
+takes them from there. ``LifeCycle`` starts and ends the sending.
 """
 
 import logging
-import math
 import secrets
-import threading
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Iterable
-from concurrent.futures import CancelledError, Future
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
-from typing import Any
 
 import grpc
 
@@ -31,7 +26,7 @@ from vizd.client.buffer import SendBuffer
 from vizd.client.credentials import Token
 from vizd.client.disk_probe import DiskProbe
 from vizd.client.encode import event_class_of, framed, framed_event
-from vizd.client.fork_lock import FORK_LOCK, holds_fork_lock
+from vizd.client.life_cycle import LifeCycle
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
 from vizd.client.sender import Sender, StreamSettings
@@ -49,37 +44,8 @@ MAX_BUFFERED_EVENTS = 100_000
 """Enough for ten seconds of a very busy node, which is longer than a daemon takes to restart."""
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Bounds the memory if events are unusually large. Otherwise the number of events is reached first."""
-_OVERTIME_S = 1.5
-"""The thread observes the timeout of ``flush`` and ``close`` itself, and may then need a second to end the stream. So
-its result is overdue only this long after the timeout. After twice this time, the thread counts as blocked."""
-_MIN_LATE_FLUSH_S = 1.5
-"""If ``close`` times out on a blocked thread, the thread closes the publisher in the background: a *late close*. This
-is the minimum timeout of its flush, so that it can connect and send even after ``close(0)``."""
-_SIGNAL_ADVICE = "In a signal handler, only set a flag, and call flush or close after the handler has returned"
-_NOT_STARTED = "no event is sent, because start() was not called: call it before flush() or close()"
-_CLOSED = "all events after close() or cancel() are dropped, even after another start(): create a new Publisher"
-_THREAD_STOPPED = "events are not sent, because the PublisherThread was stopped: stop it only after close()"
 
 _log = logging.getLogger("vizd.client")
-
-
-class _ThreadBlocked(Exception):
-    """The publisher's thread does not continue, for example because it waits for a lock that the caller holds."""
-
-
-def _wait_for_result(future: "Future[bool]", timeout_s: float | None) -> bool:
-    """Return the result of a call on the thread that has this timeout; ``None`` stands for none.
-
-    :raises _ThreadBlocked: the result is overdue. The call is cancelled then.
-    """
-    expected_s = math.inf if timeout_s is None else max(0, timeout_s) + _OVERTIME_S
-    with suppress(TimeoutError):
-        return future.result(min(expected_s, threading.TIMEOUT_MAX))
-    # If the whole process was paused, as by SIGSTOP, the first wait has ended before the thread could run.
-    with suppress(TimeoutError):
-        return future.result(_OVERTIME_S)
-    future.cancel()
-    raise _ThreadBlocked
 
 
 class Publisher:
@@ -155,19 +121,19 @@ class Publisher:
             cleared=cleared,
         )
         buffer = SendBuffer(max_buffered_events, max_buffered_bytes, continues=incarnation is not None)
-        self._thread = thread or PublisherThread(f"vizd-publisher-{node}")
-        self._owns_thread = thread is None
-        self._outbox = Outbox(buffer, self._thread.call_soon)
+        sending_thread = thread or PublisherThread(f"vizd-publisher-{node}")
+        self._outbox = Outbox(buffer, sending_thread.call_soon)
         self._sender = Sender(identity, self._outbox, settings, Reconnect(target, backoff), log)
-        self._log = log
-        self._node_name = node_name
-        self._is_closed = False
-        self._warnings: set[str] = set()
         self._disk_probe = DiskProbe(node, self.emit, now_ms)
-        self._running: Future[None] | None = None
-        """The call of ``Sender.run``; ``None`` before ``start``."""
-        self._late_close: Future[bool] | None = None
-        """The close that the thread completes by itself, because ``close`` has given up on it."""
+        self._life_cycle = LifeCycle(
+            thread=sending_thread,
+            owns_thread=thread is None,
+            outbox=self._outbox,
+            sender=self._sender,
+            disk_probe=self._disk_probe,
+            node_name=node_name,
+            log=log,
+        )
 
     def start(self) -> None:
         """Start to send events. The daemon can start later. Further calls have no effect, even after ``close``.
@@ -176,11 +142,7 @@ class Publisher:
 
         :raises RuntimeError: the thread was stopped, or the call is from that thread.
         """
-        if self._is_closed:
-            self._warn_once(_CLOSED)
-        if self._running is None:
-            self._thread.start()
-            self._running = self._thread.submit(self._sender.run())
+        self._life_cycle.start()
 
     def emit(self, event: VizEvent) -> None:
         """Send ``event`` in the background. This never waits, and does not fail without a daemon or with a full buffer.
@@ -219,14 +181,7 @@ class Publisher:
         :param timeout_s: the maximum time to wait, in seconds. If the publisher has stopped, this does not wait.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_flushed`` there.
         """
-        if self._is_emit_interrupted:
-            self._log.error("can't flush: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
-            return False
-        try:
-            return self._run_on_thread(self.wait_flushed, timeout_s)
-        except _ThreadBlocked:
-            self._log_blocked("can't flush")
-            return False
+        return self._life_cycle.flush(timeout_s)
 
     def close(self, timeout_s: float) -> bool:
         """Accept no more events, flush, and end the stream. Return whether the daemon has stored all events.
@@ -239,137 +194,11 @@ class Publisher:
             ``stream.END_OF_STREAM_TIMEOUT_S`` longer.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_closed`` there.
         """
-        if self._is_emit_interrupted:
-            self._log.error("can't flush or close: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
-            return False
-        can_wait = not (self._thread.is_inherited or self._thread.is_current or holds_fork_lock())
-        if self._late_close is not None and can_wait:
-            return self._close_again(self._late_close, timeout_s)
-        return self._close(timeout_s)
-
-    def _close(self, timeout_s: float) -> bool:
-        try:
-            flushed = self._run_on_thread(self.wait_closed, timeout_s)
-        except _ThreadBlocked:
-            self._close_late(timeout_s)
-            self._log_blocked("can't flush now, and will close later")
-            return False
-        self._end_emitting()
-        if self._owns_thread:
-            self._thread.stop()
-        return flushed and not self._has_lost_events
+        return self._life_cycle.close(timeout_s)
 
     def cancel(self) -> None:
         """Abort the stream, as a lost connection does, and send nothing more. This does not wait."""
-        self._end_emitting()
-        self._late_close = None
-        # In the child of a fork, the future and its lock belong to a thread that does not exist.
-        if self._running is not None and self._thread.runs:
-            self._running.cancel()
-
-    def _end_emitting(self) -> None:
-        self._is_closed = True
-        self._disk_probe.stop()
-        self._outbox.close()
-
-    def _warn_if_unsendable(self) -> None:
-        """Name the cause if events are not sent because of the order of the program's calls."""
-        if self._outbox.has_refused_events and self._is_closed:
-            self._warn_once(_CLOSED)
-        elif self._outbox.is_empty:
-            return
-        elif self._running is None:
-            self._warn_once(_NOT_STARTED)
-        elif self._thread.is_stopped and not self._is_closed:
-            self._warn_once(_THREAD_STOPPED)
-
-    def _warn_once(self, text: str) -> None:
-        if text not in self._warnings:
-            self._warnings.add(text)
-            self._log.warning("%s: %s", self._node_name, text)
-
-    def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
-        """Return the result of ``wait``. If the publisher does not run, return whether no event is left.
-
-        :raises _ThreadBlocked: the thread has not answered.
-        """
-        self._warn_if_unsendable()
-        if not self._is_running:
-            return self._outbox.is_empty
-        if self._late_close is not None and self._late_close.done():
-            return self._outbox.is_empty
-        future = self._thread.submit(wait(timeout_s))
-        try:
-            return _wait_for_result(future, timeout_s)
-        except CancelledError:
-            # The thread was stopped meanwhile, as at the end of a late close.
-            return self._outbox.is_empty
-
-    @property
-    def _is_emit_interrupted(self) -> bool:
-        """Whether the caller is a signal handler within ``emit``, whose lock the running publisher needs."""
-        return self._is_running and holds_fork_lock()
-
-    @property
-    def _is_running(self) -> bool:
-        """Whether the publisher was started, and its thread runs in this process."""
-        return self._running is not None and self._thread.runs
-
-    def _close_late(self, timeout_s: float) -> None:
-        """Let the thread flush and close the publisher as soon as it continues. This does not wait."""
-        # ``_close_again`` may replace the thread before the callback runs.
-        own_thread = self._thread if self._owns_thread else None
-
-        def finish(closing: "Future[bool]") -> None:
-            if own_thread is not None:
-                own_thread.stop()
-            # After ``cancel``, no further ``close`` sends anything.
-            if self._late_close is closing and not self._outbox.is_empty:
-                self._log.warning("%s: closed with unsent events; a further close() sends them", self._node_name)
-
-        self._is_closed = True
-        self._late_close = self._thread.submit(self.wait_closed(max(timeout_s, _MIN_LATE_FLUSH_S)))
-        self._late_close.add_done_callback(finish)
-        self._thread.delay_stop(self._late_close)
-
-    def _close_again(self, late_close: "Future[bool]", timeout_s: float | None) -> bool:
-        """Wait for a late close, and send what it has left, as a program expects after its signal handler."""
-        limit_s = math.inf if timeout_s is None else timeout_s
-        deadline_s = time.monotonic() + limit_s
-        # It is not cancelled, because it may have begun to end the stream, or may delay the stop of a shared thread.
-        with suppress(TimeoutError, CancelledError):
-            late_close.result(min(limit_s + _OVERTIME_S, threading.TIMEOUT_MAX))
-        if not late_close.done():
-            self._log.error("%s: can't flush: the previous close has not ended yet", self._node_name)
-            return False
-        with FORK_LOCK:
-            # During the wait, another thread may have called ``cancel``, or a ``close`` that has connected again.
-            if self._late_close is late_close and not self._outbox.is_empty:
-                self._send_on_new_thread()
-                self._late_close = None
-        return self._close(max(0, deadline_s - time.monotonic()))
-
-    def _send_on_new_thread(self) -> None:
-        """Connect again after a late close, whose thread may have ended. New events are still dropped."""
-        self._thread = PublisherThread("vizd-publisher-closing")
-        self._owns_thread = True
-        self._outbox.use_loop(self._thread.call_soon)
-        self._sender.reopen()
-        self._thread.start()
-        self._running = self._thread.submit(self._sender.run())
-
-    def _log_blocked(self, effect: str) -> None:
-        if self._sender.is_reading_token:
-            cause = "waits for the token function, which has to be quick"
-        else:
-            cause = f"is blocked, as by a log handler that is slow or was interrupted. {_SIGNAL_ADVICE}"
-        self._log.error("%s: %s: the publisher's thread %s", self._node_name, effect, cause)
-
-    @property
-    def _has_lost_events(self) -> bool:
-        """Whether an event was rejected or dropped."""
-        stats = self.stats
-        return bool(stats.rejected or stats.events.dropped_total)
+        self._life_cycle.cancel()
 
     @property
     def stats(self) -> PublisherStats:
@@ -383,9 +212,7 @@ class Publisher:
 
     async def wait_flushed(self, timeout_s: float) -> bool:
         """The same as ``flush``, for code on the event loop of the publisher's thread."""
-        if self._running is None:
-            self._warn_if_unsendable()
-        return await self._sender.wait_unless_stopped(self._outbox.flushed(), timeout_s)
+        return await self._life_cycle.wait_flushed(timeout_s)
 
     async def wait_received(self) -> bool:
         """Wait until the daemon has received all emitted events. Return whether it has.
@@ -394,13 +221,8 @@ class Publisher:
         With ``StreamTiming.confirms`` the daemon answers immediately, otherwise with the next ack. For code on the
         event loop of the publisher's thread.
         """
-        if self._running is None:
-            self._warn_if_unsendable()
-        return await self._sender.wait_unless_stopped(self._outbox.received())
+        return await self._life_cycle.wait_received()
 
     async def wait_closed(self, timeout_s: float) -> bool:
         """The same as ``close``, for code on the event loop of the publisher's thread. It does not stop the thread."""
-        self._end_emitting()
-        flushed = await self.wait_flushed(timeout_s)
-        await self._sender.close()
-        return flushed and not self._has_lost_events
+        return await self._life_cycle.wait_closed(timeout_s)
