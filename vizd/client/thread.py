@@ -4,8 +4,11 @@ import asyncio
 import gc
 import os
 import threading
+import time
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
+from contextlib import suppress
+from pathlib import Path
 from typing import Any, TypeVar
 
 import grpc.aio
@@ -19,6 +22,11 @@ LINGER_S = 1.0
 then. On a closed loop, that would raise an error in the queue that all gRPC calls of the process share."""
 _MAX_END_S = 10.0
 """The longest wait of ``stop``, and of a fork. A thread needs ``LINGER_S``, and then gRPC ends its own threads."""
+_GRPC_THREAD_NAMES = (b"event_engine", b"lifeguard", b"grpc_")
+"""The names of gRPC's own threads start with one of these."""
+_GRPC_END_S = 1.0
+"""The longest wait of a fork for these threads. They do not end while the program has another use for gRPC."""
+_GRPC_END_CHECK_S = 0.01
 
 _T = TypeVar("_T")
 
@@ -38,6 +46,20 @@ def _release_grpc() -> None:
         _lingering_threads.discard(thread)
     # The traceback of a cancelled read is in a reference cycle, which keeps the call, and with it gRPC's threads.
     gc.collect()
+    # gRPC ends its threads in the background, and has no call that waits for them.
+    deadline_s = time.monotonic() + _GRPC_END_S
+    while _has_grpc_threads() and time.monotonic() < deadline_s:
+        time.sleep(_GRPC_END_CHECK_S)
+
+
+def _has_grpc_threads() -> bool:
+    """Return whether gRPC has a thread in this process. It is false on systems other than Linux."""
+    for thread in Path("/proc/self/task").glob("*"):
+        # It may have ended since it was listed.
+        with suppress(OSError):
+            if (thread / "comm").read_bytes().startswith(_GRPC_THREAD_NAMES):
+                return True
+    return False
 
 
 # Windows has no fork.
