@@ -9,6 +9,7 @@ import ssl
 import sys
 import sysconfig
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from unittest import SkipTest
@@ -19,6 +20,9 @@ from tests.support.certificates import Authority
 from tests.support.paths import ROOT
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.web.webhook import Webhook
+from vizd.diagnosis.archive.directory import Directory
+from vizd.eventlog.disk.store import Store
+from vizd.eventlog.interfaces import UnusableDirectory
 
 NOBODY = 65_534
 TOKEN = "a-token"
@@ -31,6 +35,15 @@ def python_for_all() -> str:
         if real.exists() and all(each.stat().st_mode & 0o005 == 0o005 for each in (real, *real.parents)):
             return str(real)
     raise SkipTest("other users may not run this Python")
+
+
+@contextlib.contextmanager
+def as_nobody() -> Iterator[None]:
+    os.seteuid(NOBODY)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
 
 
 class PrivilegesTests(SynchronousTestCase):
@@ -71,6 +84,32 @@ class PrivilegesTests(SynchronousTestCase):
         self.assertGreaterEqual(len(files), 2)
         self.assertEqual({path.stat().st_uid for path in files}, {NOBODY})
         self.assertEqual(daemon.end(), 0)
+
+    def test_a_file_of_the_log_that_belongs_to_root_is_named_and_costs_no_data(self) -> None:
+        live = self.place / "live"
+        store = self.enterContext(contextlib.closing(Store(live)))
+        connection = self.enterContext(contextlib.closing(store.connect()))
+        # Only the WAL has this change, as after a crash.
+        epoch = bytes(len(store.epoch))
+        connection.execute("UPDATE meta SET value = ?", (epoch,))
+        for name in ("lock", "log.sqlite3", "log.sqlite3-wal", "log.sqlite3-shm"):
+            copy = shutil.copytree(live, self.place / name)
+            for path in {copy, *copy.iterdir()} - {copy / name}:
+                os.chown(path, NOBODY, NOBODY)
+            with as_nobody():
+                error = self.assertRaises(UnusableDirectory, Store, copy)
+            self.assertIn(f"{copy / name} can't be used", str(error))
+            with contextlib.closing(Store(copy)) as repaired:
+                self.assertEqual(repaired.epoch, epoch)
+
+    def test_a_lock_of_the_archive_that_belongs_to_root_is_named_once(self) -> None:
+        directory = Directory(self.place / "data")
+        directory.acquire()
+        directory.release()
+        with self.assertLogs("vizd.archive") as logs, as_nobody():
+            self.assertEqual([directory.acquire(), directory.acquire()], [True, True])
+        [line] = logs.output
+        self.assertIn("data/.lock can't be opened", line)
 
     def stats(self, daemon: Daemon) -> Any:
         trust = ssl.create_default_context(cafile=str(self.authority.path))

@@ -10,6 +10,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.unreadable import unreadable
 from vizd.watch.last_addresses import AddressFile
 from vizd.watch.names import HostName, resolve_host
 
@@ -68,3 +69,10 @@ class NameTests(SynchronousTestCase):
             self.path.write_text(content)
             self.addresses(self.start())
             self.assertEqual(self.runner.run(AddressFile(self.path, [HOST]).of(HOST)), [IP])
+        self.assertEqual(Path(f"{self.path}.damaged-1").read_text(), "{")
+
+    def test_an_unreadable_file_is_named_and_kept(self) -> None:
+        self.addresses(self.start())
+        with unreadable(self.path), self.assertLogs("vizd.watch") as logs:
+            self.assertEqual(self.addresses(self.start()), [IP])
+        self.assertIn(f"{self.path} can't be read", logs.output[0])

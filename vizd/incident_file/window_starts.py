@@ -10,9 +10,12 @@ __all__ = ["read_window_starts"]
 
 
 def read_window_starts(path: Path) -> set[int]:
-    """Return when each window starts, in milliseconds. Of a missing or damaged file, return what can be read."""
+    """Return when each window starts, in milliseconds. Of a missing or damaged file, return what can be read.
+
+    :raises OSError: the file can't be read, so its windows are not known.
+    """
     starts_ms: set[int] = set()
-    with suppress(OSError, ValueError), path.open("rb") as file:
+    with suppress(FileNotFoundError, ValueError), path.open("rb") as file:
         for chunk in find_chunks(file):
             if isinstance(chunk, PackedChunk) and chunk.head.kind == "index":
                 for index in chunk.items(Index):

@@ -10,6 +10,8 @@ from typing import Protocol
 
 import msgspec
 
+from vizd.util.set_aside import set_aside
+
 __all__ = ["AddressFile", "LastAddresses", "checked_addresses"]
 
 _log = logging.getLogger("vizd.watch")
@@ -26,7 +28,7 @@ class LastAddresses(Protocol):
 
 
 class AddressFile:
-    """``LastAddresses`` in a file."""
+    """``LastAddresses`` in a file. One that can't be read stays for the next start, and a damaged one is set aside."""
 
     def __init__(self, path: Path, hosts: Collection[str]) -> None:
         """
@@ -34,7 +36,13 @@ class AddressFile:
         :param hosts: those that are watched. The others are dropped from the file.
         """
         self._path = path
-        self._by_host: dict[str, Sequence[str]] = {host: each for host, each in _read(path).items() if host in hosts}
+        self._by_host: dict[str, Sequence[str]] = {}
+        self._is_unread = False
+        try:
+            self._by_host = {host: addresses for host, addresses in _read(path).items() if host in hosts}
+        except OSError as error:
+            self._is_unread = True
+            _log.warning("%s can't be read, so each start needs DNS until this is corrected: %s", path, error.strerror)
         self._writing = asyncio.Lock()
 
     async def of(self, host: str) -> Sequence[str]:
@@ -44,6 +52,8 @@ class AddressFile:
         if addresses == self._by_host.get(host):
             return
         self._by_host[host] = addresses
+        if self._is_unread:
+            return
         async with self._writing:
             await asyncio.to_thread(_write, self._path, msgspec.json.encode(self._by_host))
 
@@ -62,8 +72,9 @@ def _read(path: Path) -> dict[str, list[str]]:
         return {host: checked_addresses(addresses) for host, addresses in stored.items()}
     except FileNotFoundError:
         return {}
-    except (OSError, ValueError, msgspec.DecodeError) as error:
+    except (ValueError, msgspec.DecodeError) as error:
         _log.warning("%s can't be read, so this start needs DNS: %s", path, error)
+        set_aside(path, _log)
         return {}
 
 
@@ -79,4 +90,4 @@ def _write(path: Path, content: bytes) -> None:
             os.fsync(file.fileno())
         new_path.replace(path)
     except OSError as error:
-        _log.warning("%s can't be written, so the next start needs DNS: %s", path, error.strerror)
+        _log.warning("%s can't be written, so the next start needs DNS: %s", error.filename or path, error.strerror)

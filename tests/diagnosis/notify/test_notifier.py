@@ -5,7 +5,9 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
+from tests.support.log_lines import logged
 from tests.support.notifications import ThreadsClock, expiry_in, without_new_threads
+from tests.support.unreadable import unreadable
 from tests.support.web.webhook import Webhook
 from vizd.diagnosis.notify.attempt import Attempt
 from vizd.diagnosis.notify.inputs import Settings
@@ -14,7 +16,7 @@ from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_file import read_receivers
 from vizd.diagnosis.notify.schedule import GIVE_UP_S
 from vizd.diagnosis.notify.service import Notifier
-from vizd.diagnosis.notify.stores import MemoryStore, Sender, Store, StoreUnavailable
+from vizd.diagnosis.notify.stores import FileStore, MemoryStore, Sender, Store, StoreUnavailable
 from vizd.eventlog.marks import SilenceRequest
 from vizd.staleness import Staleness
 
@@ -113,6 +115,30 @@ class NotifierTests(SynchronousTestCase):
     def kill(self, node: int) -> None:
         self.cluster.kill(node)
         self.cluster.replace_leader(node, 1)
+
+    def kinds_with_record(self, path: Path) -> list[str]:
+        """Run a notifier for some seconds, and return the types of its messages."""
+        notifier = self.start(FileStore(path, self.clock))
+        kinds = self.kinds(10)
+        notifier.stopService()
+        self.clock.run(3)
+        return kinds
+
+    def test_an_unreadable_record_holds_back_no_message_and_counts_again_after_its_repair(self) -> None:
+        path = Path(self.mktemp())
+        self.kill(2)
+        self.assertEqual(self.kinds_with_record(path), ["failure"])
+        with unreadable(path), logged() as lines:
+            self.assertEqual(self.kinds_with_record(path), ["failure"])
+        self.assertEqual(sum(f"{path} could not be read, and is kept" in text for _, text in lines), 1)
+        self.assertEqual(self.kinds_with_record(path), [])
+
+    def test_a_damaged_record_is_kept_under_another_name_and_the_recording_goes_on(self) -> None:
+        path = Path(self.mktemp())
+        path.write_text("damage")
+        self.kill(2)
+        self.assertEqual([self.kinds_with_record(path), self.kinds_with_record(path)], [["failure"], []])
+        self.assertEqual(Path(f"{path}.damaged-1").read_text(), "damage")
 
     def test_an_unexpected_error_is_logged_once_and_does_not_end_the_notifications(self) -> None:
         store = Faulty()

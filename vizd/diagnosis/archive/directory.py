@@ -5,6 +5,7 @@
     NAME.outage-N.vizd   that of an outage in the middle
     NAME.end.vizd        that of the end
     availability.json.gz the periods in which shards took writes, or did not
+    availability-interim.json.gz   takes the place of that file while it can't be read
     .lock                locked by the daemon that writes
 
 Files with other names are left alone.
@@ -12,6 +13,7 @@ Files with other names are left alone.
 
 import errno
 import gzip
+import logging
 import os
 import re
 import tempfile
@@ -30,14 +32,18 @@ from vizd.diagnosis.archive.catalog import NAME, PARTS, Entry, Usage
 from vizd.diagnosis.archive.file_writer import FileWriter
 from vizd.diagnosis.archive.lock import Lock
 from vizd.diagnosis.availability.record import Period
+from vizd.util.set_aside import set_aside
 
-__all__ = ["Directory", "Listing", "describe_error"]
+__all__ = ["AVAILABILITY", "INTERIM_AVAILABILITY", "Directory", "Listing", "describe_error"]
+
+_log = logging.getLogger("vizd.archive")
 
 _ENTRY = "entry.json.gz"
 _SUFFIXES = (_ENTRY, *(f"{part}.vizd" for part in PARTS))
 _ANY_SUFFIX = "|".join(map(re.escape, _SUFFIXES))
 _FILE = re.compile(rf"(?P<name>{NAME})\.(?:{_ANY_SUFFIX})")
-_AVAILABILITY = "availability.json.gz"
+AVAILABILITY = "availability.json.gz"
+INTERIM_AVAILABILITY = "availability-interim.json.gz"
 _MAX_JSON_BYTES = 4 * 1024 * 1024
 """No more of a JSON file is unpacked. It is far more than the largest entry, or the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
@@ -88,6 +94,7 @@ class Directory:
         self.path = path
         self.writer = FileWriter(path, min_free_bytes)
         self._lock = Lock(path / ".lock")
+        self._has_warned_of_lock = False
 
     def create(self) -> None:
         """Create the directory if necessary, and check that files can be written to it."""
@@ -99,8 +106,11 @@ class Directory:
         try:
             self.path.mkdir(0o700, parents=True, exist_ok=True)
             return self._lock.acquire()
-        except OSError:
+        except OSError as error:
             # A filesystem without locks can still be used. On one that can't be written, each save reports the error.
+            if isinstance(error, PermissionError) and not self._has_warned_of_lock:
+                self._has_warned_of_lock = True
+                _log.warning("%s can't be opened, so the archive is not locked: %s", error.filename, error.strerror)
             return True
 
     def release(self) -> None:
@@ -123,7 +133,7 @@ class Directory:
             try:
                 entry = _read_json(path, Entry)
             except (OSError, ValueError) as error:
-                problems.append(f"{path} can't be read, so this incident is not listed: {error}")
+                problems.append(f"{path} can't be read, so this incident is not listed: {describe_error(error)}")
                 modified_ms = max(stat.st_mtime_ns for stat in stats) // 1_000_000
                 usage[name] = Usage(modified_ms, size_bytes)
             else:
@@ -132,25 +142,39 @@ class Directory:
                 usage[name] = Usage(entry.saved_ms, size_bytes)
         return Listing(entries, usage, problems)
 
-    def read_availability(self) -> list[Period]:
-        """Return the record of availability. An archive of an older daemon has none.
-
-        :raises ValueError: the file is damaged or can't be read. The message is for users.
-        """
-        path = self.path / _AVAILABILITY
-        consequence = "so the availability of earlier days is not known"
+    def read_entry_to_continue(self, name: str) -> Entry | None:
+        """Return the entry with this name; ``None`` if the name is free. The files of a damaged one are set aside."""
         try:
-            return _read_json(path, list[Period])
+            entry = _read_json(self.path / f"{name}.{_ENTRY}", Entry)
+        except FileNotFoundError:
+            return None
+        except ValueError:
+            # A new entry would replace or delete the parts, which can have events that the log has deleted.
+            for suffix in reversed(_SUFFIXES):
+                self.set_aside(f"{name}.{suffix}")
+            return None
+        return msgspec.structs.replace(entry, name=name)
+
+    def set_aside(self, file_name: str) -> None:
+        """Keep a file under another name, which the archive leaves alone."""
+        set_aside(self.path / file_name, _log)
+
+    def read_availability(self, file_name: str) -> list[Period]:
+        """Return a record of availability; an empty one if the file does not exist.
+
+        :raises ValueError: the file is damaged.
+        """
+        try:
+            return _read_json(self.path / file_name, list[Period])
         except FileNotFoundError:
             return []
-        except OSError as error:
-            raise ValueError(f"{path} can't be read, {consequence}: {describe_error(error)}") from None
-        except ValueError as error:
-            raise ValueError(f"{path} is damaged, {consequence}: {error}") from None
 
-    def write_availability(self, periods: Sequence[Period]) -> None:
-        """Replace the record of availability."""
-        self._write_json(self.path / _AVAILABILITY, periods)
+    def write_availability(self, periods: Sequence[Period], file_names: Sequence[str] = (AVAILABILITY,)) -> None:
+        """Replace these files by one record of availability, which gets the first name."""
+        first, *others = file_names
+        self._write_json(self.path / first, periods)
+        for file_name in others:
+            (self.path / file_name).unlink(missing_ok=True)
 
     def _stats_by_name(self) -> dict[str, list[os.stat_result]]:
         stats: dict[str, list[os.stat_result]] = {}

@@ -196,7 +196,7 @@ class IncidentSaver:
 
     def _retry_later(self, pending: _Pending, error: Exception) -> None:
         incident = pending.incident
-        path = self._disk.directory.path
+        path = getattr(error, "filename", None) or self._disk.directory.path
         self._disk.report_error(f"the incident {incident.id} can't be saved in {path}: {describe_error(error)}")
         delay_ms = min(_FIRST_RETRY_MS * 2**pending.failures, _MAX_RETRY_MS)
         pending.due_ms = self._now_ms + delay_ms
@@ -210,7 +210,7 @@ class IncidentSaver:
         pending.due_ms = _AT_ONCE
         incident = self._incidents.get(pending.incident.id) or pending.incident
         log = self._extent_for(pending)
-        entry = pending.entry or new_entry(incident, self._log.epoch, log.now_ms)
+        entry = pending.entry or await self._store.continue_or_start(new_entry(incident, self._log.epoch, log.now_ms))
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
         too_large: PartTooLarge | None = None
         for part, span in spans_to_write(incident, entry, log, is_stopping=is_stopping).items():

@@ -180,11 +180,12 @@ class Archive(Service):
             )
         elif self._is_standby and not is_standby:
             _logger.info("this daemon now saves the incidents in {path}", path=str(self.disk.directory.path))
+            self._availability_saver.report_errors()
         self._is_standby = is_standby
 
     async def _read_again(self) -> None:
         """Read what the other daemon has saved. Errors of the directory are left to that daemon to report."""
-        with suppress(OSError, ValueError):
+        with suppress(OSError):
             if await self._store.read_if_changed():
                 await self._availability_saver.read_again()
         self._saver.refresh_entries()

@@ -96,6 +96,16 @@ class IncidentStore:
         self._read_changed_ns = changed_ns
         return True
 
+    async def continue_or_start(self, new: Entry) -> Entry:
+        """Return the saved entry that has the name of a new one, or else the new one.
+
+        The catalog lacks an entry that could not be read at the start, and the new one must not replace it.
+
+        :raises OSError: it still can't be read.
+        """
+        saved = await self._disk.run(partial(self._disk.directory.read_entry_to_continue, new.name))
+        return saved or new
+
     # Writing.
 
     async def write_entry(self, entry: Entry) -> None:

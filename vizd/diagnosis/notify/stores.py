@@ -4,6 +4,7 @@ A store also decides which daemon sends. Daemons that share a log in Redis take 
 them sends at a time. With the other stores, this daemon is always the sender.
 """
 
+import logging
 import os
 import secrets
 from abc import ABC, abstractmethod
@@ -16,9 +17,12 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
 
+from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
 
 __all__ = ["LEASE_MS", "FileStore", "Memory", "MemoryStore", "RedisStore", "Sender", "Store", "StoreUnavailable"]
+
+_log = logging.getLogger("vizd.notify")
 
 _READ_TIMEOUT_S = 3
 """If a file can't be read in this time, messages are sent without it. A repeated message is better than none."""
@@ -99,6 +103,9 @@ class Store(ABC):
     async def save(self, state: bytes) -> None:
         """Replace the state."""
 
+    def mark_damaged(self) -> None:  # noqa: B027 -- only a file can be kept for an operator
+        """Note that the loaded state can't be used."""
+
     async def acquire(self, *, is_failing: bool) -> Sender:
         """Become or remain the sender, if no other daemon is. Return the one that sends now.
 
@@ -140,11 +147,17 @@ class Memory:
 
 
 class FileStore(Store):
-    """A file in ``--data-dir``."""
+    """A file in ``--data-dir``. It is never replaced unless it has been read.
+
+    A file that can't be read, as when it belongs to root, stays for the next start. It has the alerts that are open
+    at the pagers. A damaged file is set aside.
+    """
 
     def __init__(self, path: Path, reactor: Any) -> None:
         self._path = path
         self._reactor = reactor
+        self._is_unread = False
+        self._is_damaged = False
 
     async def load(self) -> bytes:
         reading = ensureDeferred(self._in_thread(self._path.read_bytes))
@@ -153,9 +166,22 @@ class FileStore(Store):
         except FileNotFoundError:
             return b""
         except TimedOut:
+            # After one slow read, an operator has nothing to correct. So the recording has to go on without a restart.
+            self.mark_damaged()
             raise TimeoutError(f"a read of {self._path} has not ended in {_READ_TIMEOUT_S} s") from None
+        except OSError:
+            self._is_unread = True
+            raise
+
+    def mark_damaged(self) -> None:
+        self._is_damaged = True
 
     async def save(self, state: bytes) -> None:
+        if self._is_unread:
+            raise OSError(f"{self._path} could not be read, and is kept; make it readable, and restart the daemon")
+        if self._is_damaged:
+            await self._in_thread(lambda: set_aside(self._path, _log))
+            self._is_damaged = False
         await self._in_thread(lambda: self._write(state))
 
     async def _in_thread(self, call: Callable[[], T]) -> T:

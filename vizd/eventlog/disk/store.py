@@ -191,9 +191,8 @@ class Store:
             yield
         except (OSError, *SQLITE_ERRORS) as why:
             if is_environment_error(why):
-                raise UnusableDirectory(
-                    f"{self._path} can't be used: {why}; use a writable directory with free space"
-                ) from None
+                problem = f"{self._path} can't be used: {why}; use a writable directory with free space"
+                raise UnusableDirectory(_access_problem(self._directory) or problem) from None
             raise DamagedDatabase(str(why)) from why
 
     def _read_or_create_epoch(self, connection: sqlite3.Connection) -> bytes:
@@ -229,7 +228,8 @@ def _lock_directory(directory: Path) -> int:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         descriptor = os.open(directory / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     except OSError as why:
-        raise UnusableDirectory(f"{directory} can't be used: {why.strerror}; use a writable directory") from None
+        problem = f"{directory} can't be used: {why.strerror}; use a writable directory"
+        raise UnusableDirectory(_access_problem(directory) or problem) from None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError as why:
@@ -238,6 +238,18 @@ def _lock_directory(directory: Path) -> int:
             raise UnusableDirectory(f"another daemon uses {directory}: each needs a directory of its own") from None
         raise UnusableDirectory(f"{directory} can't be locked: {why.strerror}; use a local filesystem") from None
     return descriptor
+
+
+def _access_problem(directory: Path) -> str | None:
+    """Return an error that names a file of the log without access; ``None`` if there is none. SQLite names no file."""
+    # If the directory itself is not writable, as on a read-only filesystem, its files are not the cause.
+    if not os.access(directory, os.W_OK, effective_ids=True):
+        return None
+    for name in ("lock", "log.sqlite3", "log.sqlite3-wal", "log.sqlite3-shm", "log.sqlite3.suspect"):
+        path = directory / name
+        if os.path.lexists(path) and not os.access(path, os.R_OK | os.W_OK, effective_ids=True):
+            return f"{path} can't be used: the daemon's user has to read and write it; correct its owner or its mode"
+    return None
 
 
 def _connect(path: Path) -> sqlite3.Connection:
