@@ -137,7 +137,7 @@ class Folds:
         self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
         self.availability = Availability(self.cluster.statuses, self.incidents)
         self.publishers = StoredPublishers()
-        self.silences = Silences()
+        self.silences = Silences(lambda: self.cluster.has_forgotten_simulation)
 
     def _is_member(self, node: int) -> bool:
         return node in self.cluster.members
@@ -154,11 +154,11 @@ class Folds:
     def in_order(self) -> tuple[Fold, ...]:
         """All folds, each after those that it reads."""
         return (
-            self.silences,
             self.projection,
             self.coverage,
             self.timeline,
             self.cluster,
+            self.silences,
             self.storage,
             self.insight,
             self.incidents,

@@ -12,7 +12,7 @@ from tests.support.log_lines import logged
 from tests.support.sim.messages import Messages
 from vizd.daemon.simulation_guard import SimulationGuard
 from vizd.diagnosis.availability.days import Totals
-from vizd.eventlog.marks import CLOSED, FORGOTTEN, PublisherId, PublisherMark
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Window
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
@@ -100,6 +100,9 @@ class GuardedLog:
         self.tick(*disconnects(SIMULATED))
         self.wait(then_s)
 
+    def silence(self, *nodes: int) -> None:
+        self.tick(ReceivedMessage.of_mark(SilenceRequest(7_200_000, nodes).to_mark()))
+
     def kill(self, victim: PublisherId, reporter: PublisherId) -> None:
         self.tick(*disconnects([victim]))
         self.tick(self.event(reporter, "Swim.Confirm", node=victim.node))
@@ -152,6 +155,26 @@ class ForgettingTests(GuardCase):
                 daemon.kill(real[2], reporter=real[0])
             self.assertEqual(len(fresh.pages), 1)
             self.assertEqual(used.pages, fresh.pages)
+
+    def test_a_silence_for_its_nodes_ends_with_them_and_only_the_real_death_pages(self) -> None:
+        self.daemon.simulate(then_s=0)
+        self.daemon.silence(1, 2, 3, 4, 5)
+        self.daemon.wait(30)
+        self.daemon.messages.received.clear()
+        self.daemon.start(REAL, shards=2)
+        self.daemon.wait(10)
+        self.assertEqual(self.daemon.folds.silences.current, ())
+        self.daemon.kill(REAL[2], reporter=REAL[0])
+        self.assertEqual([title for _, title, _ in self.daemon.pages], ["CRITICAL: db-3 died."])
+
+    def test_a_silence_for_the_whole_cluster_stays(self) -> None:
+        self.daemon.simulate()
+        self.daemon.silence()
+        for_cluster = self.daemon.folds.silences.current
+        self.daemon.silence(3)
+        self.daemon.restart()
+        self.daemon.start(REAL, shards=3)
+        self.assertEqual((len(for_cluster), self.daemon.folds.silences.current), (1, for_cluster))
 
     def test_its_incident_stays_and_its_alert_ends(self) -> None:
         self.daemon.simulate()

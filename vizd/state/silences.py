@@ -41,7 +41,9 @@ class Silences:
 
     MAX_SILENCES = 20
 
-    def __init__(self) -> None:
+    def __init__(self, has_forgotten_simulation: Callable[[], bool]) -> None:
+        """:param has_forgotten_simulation: returns whether the current window has removed a simulated cluster."""
+        self._has_forgotten_simulation = has_forgotten_simulation
         self._silences: tuple[Silence, ...] = ()
         self._listeners: list[Callable[[], object]] = []
 
@@ -63,6 +65,9 @@ class Silences:
         before = self._silences
         if before:
             self._silences = tuple(silence for silence in before if silence.until_ms > window.end_ms)
+        if self._has_forgotten_simulation():
+            # All members were simulated, and the real nodes that follow may have their numbers.
+            self._silences = tuple(silence for silence in self._silences if not silence.nodes)
         for mark in window.marks:
             if mark.silence is not None:
                 self._process_request(mark.silence, window.end_ms)
