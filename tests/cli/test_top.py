@@ -164,6 +164,13 @@ class ModelTests(SynchronousTestCase):
         found = [[self.model.nodes[node].measure(name) for name in arrays] for node in (1, 2)]
         self.assertEqual(found, [[7, 0.5, None], [None] * 3])
 
+    def test_a_node_has_only_the_measurements_since_its_number_was_forgotten(self) -> None:
+        self.model.update_statuses(cluster(node_is(1, "forgotten") | {"since_ms": 107_000}, node_is(1)))
+        arrays = {"node": 1, "fsync_p99": [5, 7, None], "pressure": [0.5, 0.5, 0.25]}
+        self.model.update_measures({"from": 100_000, "step_ms": 5_000, "nodes": [arrays]})
+        node = self.model.nodes[1]
+        self.assertEqual((node.measures, node.has_no_writes), ({"pressure": 0.25}, False))
+
     def test_an_event_about_node_0_belongs_to_its_publisher(self) -> None:
         self.model.process_message(
             batch(event("Wal", {"node": 0, "seg": 1, "kind": {"kind": "Fsync", "ms": 3}}, 2)), NOW_MS

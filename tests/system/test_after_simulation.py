@@ -1,13 +1,18 @@
 """Real nodes that connect to a daemon whose log has a simulation, with each kind of log."""
 
+import asyncio
 import signal
 from pathlib import Path
+
+from rich.console import Console
 
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.incident_files import ReplayCase, exported
 from tests.support.processes.redis_server import RedisServer
 from tests.support.watch.answers import statuses
 from tests.support.watch.server import NodeServer
+from vizd.cli.options import CommonOptions
+from vizd.cli.top.run import Top
 from vizd.client.publisher import Publisher
 from vizd.watch.node_number import node_number
 from vizd.wire.vizd_pb2 import RaftEvt, VizEvent
@@ -48,6 +53,21 @@ class AfterSimulationTests(ReplayCase):
         daemon.wait_for_stats(lambda stats: not stats["publishers"])
         self.connect_at_once(daemon, daemon, daemon)
         self.assertOnlyReal(daemon)
+
+    def test_top_shows_no_simulated_figure_for_the_real_nodes(self) -> None:
+        async def measures(daemon: Daemon) -> list[dict[str, float]]:
+            options = CommonOptions(url=f"http://127.0.0.1:{daemon.http_port}")
+            top = Top(options, Console(), is_live=False)
+            async with options.api() as api:
+                await top.read_nodes(api)
+            return [top.model.nodes[node].measures for node in (1, 2, 3)]
+
+        demo = self.demo(*self.on_disk)
+        demo.wait_until(lambda: any(asyncio.run(measures(demo))))
+        demo.end()
+        daemon = self.daemon(*self.on_disk)
+        self.connect_at_once(daemon, daemon, daemon)
+        self.assertEqual(asyncio.run(measures(daemon)), [{}, {}, {}])
 
     def test_a_demo_is_forgotten_on_disk_across_crashes(self) -> None:
         demo = self.demo(*self.on_disk)

@@ -13,7 +13,7 @@ import msgspec
 from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import is_over
 from vizd.cli.lookup import distinct_labels
-from vizd.cli.top.node_row import NodeRow, current_measures
+from vizd.cli.top.node_row import NodeRow, current_measures, steps_after
 from vizd.cli.top.rates import EventRates
 from vizd.cli.top.waiting import Status, WaitingMessages, WaitingStatuses
 from vizd.client.incidents import Incident, Silence
@@ -44,6 +44,7 @@ class Model:
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why the live stream is not connected; ``None`` if it is, or if no stream is used.
     :ivar request_errors: why the last request of a kind has failed, by the name of its method in ``Top``.
+    :ivar knows_forgotten_nodes: false if nodes may have been forgotten unnoticed, until ``update_forgotten_nodes``.
     :ivar gap_count: the number of gaps in the stream.
     :ivar is_truncated: whether keys were missing in the state with which the stream has started.
     """
@@ -62,6 +63,9 @@ class Model:
         self.has_statuses = True
         self.connection_error: str | None = "connecting" if has_stream else None
         self.request_errors: dict[str, str] = {}
+        self.knows_forgotten_nodes = False
+        self._forgotten_ms: dict[int, int] = {}
+        """When a node was last forgotten, by its number. The next node with this number has the same timeline."""
         self.gap_count = 0
         self.is_truncated = False
         self._has_verdicts = False
@@ -80,6 +84,7 @@ class Model:
                 self.findings.clear()
                 # This may be another daemon, which numbers its changes differently.
                 self.change = None
+                self.knows_forgotten_nodes = False
             case Disconnected(reason=reason):
                 self.connection_error = reason
                 self._forget_what_can_expire()
@@ -102,6 +107,8 @@ class Model:
         self._waiting_messages.clear()
         for node in self.nodes.values():
             node.measures = {}
+            node.fsync_ms = None
+            node.had_fsyncs = False
             node.compactions.clear()
 
     def update_finding(self, finding: FindingUpdate) -> None:
@@ -198,12 +205,27 @@ class Model:
         arrays_by_node = {arrays["node"]: arrays for arrays in timeline["nodes"]}
         for node in self.nodes.values():
             arrays = arrays_by_node.get(node.number, {})
+            if node.number in self._forgotten_ms:
+                arrays = steps_after(self._forgotten_ms[node.number], arrays, timeline["from"], timeline["step_ms"])
             node.measures = current_measures(arrays)
             node.had_fsyncs |= any(value is not None for value in arrays.get("fsync_p99", ()))
+
+    def update_forgotten_nodes(self, cluster: Mapping[str, Any]) -> None:
+        """Process an answer of ``/api/cluster`` for the time of the timeline."""
+        self.knows_forgotten_nodes = True
+        for status in cluster["statuses"]:
+            if "node" in status and status["state"] == "forgotten":
+                self._note_forgotten(status)
+
+    def _note_forgotten(self, status: Status) -> None:
+        if status["node"] in self._forgotten_ms or len(self._forgotten_ms) < MAX_NODES:
+            self._forgotten_ms[status["node"]] = status["since_ms"]
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/cluster``. A status that is newer than the summary waits for a later call."""
         statuses = cluster["statuses"]
+        if cluster.get("truncated"):
+            self.knows_forgotten_nodes = False
         if self.change is None or cluster.get("truncated"):
             # The first answer of a connection is shown at once, because it replaces all earlier statuses. So does one
             # that has skipped changes: it does not name the nodes and shards that were forgotten meanwhile.
@@ -235,6 +257,7 @@ class Model:
     def _show_node_status(self, status: Status) -> None:
         if status["state"] == "forgotten":
             self.nodes.pop(status["node"], None)
+            self._note_forgotten(status)
             return
         node = self._find_or_add_node(status["node"])
         if node is None:

@@ -10,7 +10,7 @@ from typing import Any
 
 from vizd.cli.table_text import state_word
 
-__all__ = ["STEP_MS", "TIMELINE_MS", "NodeRow", "current_measures"]
+__all__ = ["STEP_MS", "TIMELINE_MS", "NodeRow", "current_measures", "steps_after"]
 
 TIMELINE_MS = 60_000
 """The span of the timeline that is read. A report of write pressure stays valid for this long."""
@@ -113,3 +113,9 @@ def current_measures(arrays: Mapping[str, Any]) -> dict[str, float]:
         if known_values:
             values[name] = known_values[-1]
     return values
+
+
+def steps_after(at_ms: int, arrays: Mapping[str, Any], from_ms: int, step_ms: int) -> dict[str, Any]:
+    """Return the arrays of a node's timeline, which starts at ``from_ms``, with only the steps after an instant."""
+    first_step = max(0, (at_ms - from_ms) // step_ms + 1)
+    return {name: arrays.get(name, ())[first_step:] for name in _CURRENT_STEPS}

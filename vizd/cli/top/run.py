@@ -145,7 +145,7 @@ class Top:
         waiting_count = self.model.waiting_count
         after = self.model.change
         try:
-            cluster = await _request_cluster(api, after)
+            cluster = await _request_cluster(api, after=after)
         finally:
             # The summary is shown even after an error, or it would freeze. It comes before ``update_statuses``, which
             # shows only the statuses that the summary counts.
@@ -166,6 +166,10 @@ class Top:
         await self.read_coverage(api)
         now_ms = self.clock.now_ms()
         timeline = await api.timeline(from_ms=now_ms - TIMELINE_MS, to_ms=now_ms, step_ms=STEP_MS)
+        if not self.model.knows_forgotten_nodes:
+            # The first step of the timeline starts before the requested time.
+            past = await _request_cluster(api, from_ms=now_ms - TIMELINE_MS - STEP_MS)
+            self._process_answer(self.model.update_forgotten_nodes, past or {"statuses": []})
         self._process_answer(self.model.update_measures, timeline)
 
     async def read_shards(self, api: Api) -> None:
@@ -209,10 +213,10 @@ class Top:
             self._paused_moment = None
 
 
-async def _request_cluster(api: Api, after: int | None) -> _Answer | None:
+async def _request_cluster(api: Api, *, after: int | None = None, from_ms: int | None = None) -> _Answer | None:
     """Return the answer of ``/api/cluster``; ``None`` if the daemon is too old to have this endpoint."""
     try:
-        return await api.cluster(after=after)
+        return await api.cluster(after=after, from_ms=from_ms)
     except DaemonError as error:
         if error.status != HTTPStatus.NOT_FOUND:
             raise
