@@ -1,6 +1,8 @@
 """The heartbeat, in simulated time and with a real server."""
 
+import os
 from pathlib import Path
+from unittest import mock
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -9,6 +11,7 @@ from tests.support.notifications import ThreadsClock, expiry_in, without_new_thr
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.config.options import Config
 from vizd.diagnosis.notify.heartbeat import Heartbeat
+from vizd.diagnosis.notify.proxy_variables import proxy_for
 from vizd.service import Vizd
 
 START_MS = 1_765_000_000_000
@@ -76,6 +79,46 @@ class HeartbeatTests(SynchronousTestCase):
                 "could not send the heartbeat: it refused the connection",
             ],
         )
+
+    def beat_with(self, **variables: str) -> None:
+        with mock.patch.dict(os.environ, variables, clear=True):
+            self.heartbeat.startService()
+            self.clock.run(0)
+            self.heartbeat.stopService()
+
+    def test_variables_about_other_hosts_do_not_stop_it(self) -> None:
+        socks = f"socks5://127.0.0.1:{self.monitor.port}"
+        self.beat_with(NO_PROXY="fd00::/8,[::1]")
+        self.beat_with(ALL_PROXY=socks, NO_PROXY="127.0.0.1")
+        self.beat_with(HTTPS_PROXY=socks)
+        self.assertEqual(self.monitor.gets, [f"/{SECRET}?status=up"] * 3)
+
+    def test_an_http_proxy_is_used_and_is_named_if_it_fails(self) -> None:
+        proxy = Webhook()
+        variables = {"http_proxy": f"127.0.0.1:{proxy.port}", "ALL_PROXY": "socks4://127.0.0.1", "NO_PROXY": "[::1]"}
+        self.beat_with(**variables)
+        proxy.close()
+        self.beat_with(**variables)
+        self.assertEqual((len(proxy.gets), self.monitor.gets), (1, []))
+        self.assertIn("it refused the connection (with the proxy in http_proxy)", self.texts()[-1])
+
+    def test_an_unsupported_proxy_is_named_without_its_url_and_is_not_bypassed(self) -> None:
+        self.beat_with(ALL_PROXY=f"socks4://user:{SECRET}@127.0.0.1:{self.monitor.port}")
+        [text] = self.texts()
+        self.assertIn("the proxy in ALL_PROXY is invalid, or of an unsupported type", text)
+        self.assertNotRegex(text, f"{SECRET}|127")
+        self.assertEqual(self.monitor.gets, [])
+
+    def test_the_forms_of_no_proxy(self) -> None:
+        for url, exempting, others in (
+            ("https://a.b.example", "* b.example .b.example A.b.example:443", "x.a.b.example ample .a.b.example"),
+            ("https://b.example:81", "https://b.example b.example:81", "http://b.example b.example:82 b.example:x ["),
+            ("http://10.1.2.3", "10.1.2.3 10.0.0.0/8 10.1.2.3:80", "10.2.0.0/16 fd00::/8"),
+            ("http://[fd00::1]:81", "fd00::1 [fd00::1] [fd00::1]:81 fd00::/8", "::1 [fd00::1]:82 10.0.0.0/8"),
+        ):
+            for entry in f"{exempting} {others}".split():
+                with mock.patch.dict(os.environ, clear=True, ALL_PROXY="proxy", NO_PROXY=f"other, {entry},"):
+                    self.assertEqual(proxy_for(url) is None, entry in exempting.split(), entry)
 
 
 class DaemonProblemTests(SynchronousTestCase):

@@ -17,6 +17,7 @@ from twisted.logger import Logger
 
 from vizd import __version__
 from vizd.diagnosis.notify.connection_errors import describe_connection_error
+from vizd.diagnosis.notify.proxy_variables import proxy_for
 from vizd.util.thread import NoThread, in_thread
 
 __all__ = ["INTERVAL_S", "Heartbeat"]
@@ -111,16 +112,32 @@ class Heartbeat(Service):
 
     def _request(self) -> str | None:
         """Request the URL, and return why that has failed; or ``None``."""
-        headers = {"User-Agent": f"norikv-vizd/{__version__}", "Accept-Encoding": "identity"}
+        proxy = proxy_for(self._url)
+        # No error may reach the log, because its text can contain either URL.
         try:
             trusted = ssl.create_default_context()
-            with httpx.stream("GET", self._url, headers=headers, timeout=_TIMEOUT_S, verify=trusted) as answer:
+            client = httpx.Client(proxy=proxy.url if proxy else None, trust_env=False, verify=trusted)
+        except Exception as error:
+            if proxy is None:
+                return describe_connection_error(error)
+            return (
+                f"the proxy in {proxy.variable} is invalid, or of an unsupported type such as SOCKS; use an HTTP proxy,"
+                " or add the monitor's host to NO_PROXY"
+            )
+        reason = self._request_with(client)
+        if reason is not None and proxy is not None:
+            return f"{reason} (with the proxy in {proxy.variable})"
+        return reason
+
+    def _request_with(self, client: httpx.Client) -> str | None:
+        headers = {"User-Agent": f"norikv-vizd/{__version__}", "Accept-Encoding": "identity"}
+        try:
+            with client, client.stream("GET", self._url, headers=headers, timeout=_TIMEOUT_S) as answer:
                 # A redirect is not followed: it may lead to a login page, which answers with 200.
                 if answer.is_success:
                     return _REFUSALS.get(_start_of(answer).strip())
                 return f"it answered with HTTP status {answer.status_code}"
         except Exception as error:
-            # No error may reach the log, because its text can contain the URL.
             return describe_connection_error(error)
 
     def _record_answer(self, error: str | None) -> None:
