@@ -20,7 +20,7 @@ from vizd.diagnosis.notify import receivers
 from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, watch_libraries
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
-from vizd.diagnosis.notify.plugins import load_plugin
+from vizd.diagnosis.notify.plugins import adapter_of, load_plugin
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.transport import SEND_TIMEOUT_S, ThreadTransport
 
@@ -74,6 +74,22 @@ class SlowStepTests(SynchronousTestCase):
         for create in (self.slow_handshake, self.slow_confirmation):
             self.assertIsNone(create("&rto=20").send(PAGE))
         self.assertEqual((len(self.webhook.posts), self.mail.mail_count), (1, 1))
+
+    def test_a_mail_port_that_waits_for_tls_gets_advice_that_works(self) -> None:
+        url = f"mailtos://{MailServer(self, self.tls).address}?from=a@b.example&verify=no"
+        advice = "if its port expects TLS from the start, as 465 does, add mode=ssl to the URL"
+        self.assertEqual(receiver_of(url).send(PAGE), f"{NO_ANSWER}; {advice}")
+        self.assertIsNone(receiver_of(f"{url}&mode=ssl&rto=20").send(PAGE))
+
+    def test_that_advice_is_only_for_a_url_that_can_have_this_mistake(self) -> None:
+        for start, is_given in (
+            ("mailtos://a.example:465?", True),
+            ("mailto://a.example:465?", True),
+            ("mailtos://a.example:465?mode=ssl&", False),
+            ("mailtos://a.example?", False),
+        ):
+            plugin = load_plugin(f"{start}from=a@b.example")
+            self.assertEqual(adapter_of(plugin).timeout_advice(plugin) is not None, is_given, start)
 
     def connect_timeouts(self) -> list[float]:
         """Return a list that receives the timeout of each further HTTP connection."""

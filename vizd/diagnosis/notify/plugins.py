@@ -20,6 +20,8 @@ __all__ = ["ADAPTERS", "Pager", "adapter_of", "load_plugin"]
 
 _TITLE_MARKUP_CHARACTERS = 3
 """Apprise adds so many when it makes the title the first line of plain text or Markdown."""
+_MAIL_TLS_PORT = 465
+_MAIL_STARTTLS_PORTS = (25, 587)
 
 _Parameters = Mapping[str, str]
 """The query of the URL. What it sets is never corrected."""
@@ -41,6 +43,10 @@ class Adapter:
 
     def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
         """Return what is surprising about a URL that Apprise accepts; or ``None``."""
+        return None
+
+    def timeout_advice(self, plugin: Any) -> str | None:
+        """Return how to correct the URL, if a mistake in it can cause a timeout; or ``None``."""
         return None
 
     def keep(self, plugin: Any) -> Any:
@@ -172,7 +178,14 @@ class _Telegram(Adapter):
 
 
 class _Email(Adapter):
-    attributes = (*Adapter.attributes, "targets", "invalid_targets", "from_addr")
+    attributes = (*Adapter.attributes, "targets", "invalid_targets", "from_addr", "port", "secure_mode")
+
+    def timeout_advice(self, plugin: Any) -> str | None:
+        # Such a server waits for the handshake, while the plugin waits for its greeting.
+        may_expect_tls = plugin.port == _MAIL_TLS_PORT or (plugin.secure and plugin.port not in _MAIL_STARTTLS_PORTS)
+        if may_expect_tls and plugin.secure_mode != "ssl":
+            return f"if its port expects TLS from the start, as {_MAIL_TLS_PORT} does, add mode=ssl to the URL"
+        return None
 
     def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
         if not plugin.targets:

@@ -67,6 +67,7 @@ class Receiver:
         _, _, query = url.partition("?")
         self._parameters = {name.lower(): value for name, value in parse_qsl(query)}
         self._adapter = adapter_of(plugin)
+        self._timeout_advice = self._adapter.timeout_advice(plugin)
         self._logged_in_plugin: Any = None
         """A plugin that is kept for the next message, because it has a session."""
         self._is_slow = False
@@ -100,6 +101,8 @@ class Receiver:
         attempt = observe_attempt(partial(self._notify, message), trusts_redirects=trusts_redirects)
         if attempt.error == NO_ANSWER:
             self._is_slow = True
+            if self._timeout_advice is not None:
+                attempt.error = f"{NO_ANSWER}; {self._timeout_advice}"
         self._unreachable_count = self._unreachable_count + 1 if attempt.is_unreachable else 0
         return attempt
 
