@@ -25,6 +25,18 @@ class CommandLineTests(SynchronousTestCase):
         self.enterContext(chdir(self.folder))
         self.enterContext(mock.patch.dict(os.environ, {"HOME": str(self.folder / "home")}, clear=True))
 
+    def test_a_public_url_whose_host_is_not_allowed_gets_a_hint_that_works(self) -> None:
+        for url, host in (("https://Viz.example.com:8443/a", "viz.example.com"), ("http://[fd00::1]", "[fd00::1]")):
+            config = parsed(f"--public-url={url}")
+            [hint] = config.warnings()
+            self.assertIn(f"add {host} to --allowed-hosts", hint)
+            self.assertEqual(config.allowed_hosts, frozenset())
+            self.assertEqual(parsed(f"--public-url={url}", f"--allowed-hosts={host}").warnings(), [])
+
+    def test_a_public_url_with_an_address_of_the_daemon_gets_no_hint(self) -> None:
+        self.assertEqual(parsed("--public-url=http://localhost:9090").warnings(), [])
+        self.assertEqual(parsed("--public-url=http://127.0.0.2", "--interface=127.0.0.2").warnings(), [])
+
     def test_watched_addresses_add_up(self) -> None:
         config = parsed("--watch=a,b", "--watch", "b,c")
         self.assertEqual(([address.host for address in config.watch], config.warnings()), (["a", "b", "c"], []))

@@ -1,4 +1,4 @@
-"""Parse and format hosts and origins, as they are written in HTTP headers and in the options of the daemon.
+"""Parse, check and format hosts and origins, as they are written in HTTP headers and in the options of the daemon.
 
 Headers and options pass through the same functions, so that the results can be compared for equality.
 """
@@ -6,11 +6,14 @@ Headers and options pass through the same functions, so that the results can be 
 import errno
 import ipaddress
 import re
+from collections.abc import Collection
 from typing import NamedTuple
 
 __all__ = [
     "DEFAULT_PORTS",
+    "LOOPBACK_NAMES",
     "Origin",
+    "is_allowed_host",
     "join_address",
     "listen_remedy",
     "parse_host",
@@ -19,6 +22,9 @@ __all__ = [
 ]
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
+LOOPBACK_NAMES = frozenset({"localhost", "127.0.0.1", "::1"})
+_WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bound
+"""The interfaces that mean all addresses of the machine."""
 _MAX_PORT = 65_535
 _MAX_SHOWN_CHARS = 80
 """An error message repeats this much of an invalid text, which may come from a client."""
@@ -107,6 +113,24 @@ def _invalid_host(text: str) -> ValueError:
 
 def _quote(text: str) -> str:
     return repr(text[:_MAX_SHOWN_CHARS])
+
+
+def is_allowed_host(host: str, allowed_hosts: Collection[str], interfaces: Collection[str]) -> bool:
+    """Return whether a daemon that listens on ``interfaces`` accepts requests for a result of ``parse_host``."""
+    if host in LOOPBACK_NAMES or host in allowed_hosts or host in interfaces:
+        return True
+    # In a container, the daemon does not know the addresses of its published port. Any address is safe to allow,
+    # because DNS rebinding needs a name.
+    listens_on_all_addresses = not _WILDCARDS.isdisjoint(interfaces)
+    return listens_on_all_addresses and _is_address(host)
+
+
+def _is_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True
 
 
 def join_address(host: str, port: int) -> str:

@@ -10,9 +10,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from vizd.access.forwarded import Network, parse_network
-from vizd.access.hosts import Origin, parse_host, parse_origin
+from vizd.access.hosts import Origin, is_allowed_host, parse_host, parse_origin
 from vizd.config import parsers
 from vizd.config.environment import is_quoted, rust_log_level, variable_text
 from vizd.diagnosis.findings.thresholds import Thresholds
@@ -383,6 +384,7 @@ class Config:
         return [
             *self.reading_warnings,
             *_access_warnings(self),
+            *_public_url_warnings(self),
             *_token_warnings(self),
             *_certificate_warnings(self),
             *_receiver_warnings(self),
@@ -553,6 +555,19 @@ def _access_warnings(config: Config) -> Iterator[str]:
 def _is_exposed(addresses: tuple[str, ...]) -> bool:
     """Return whether other machines can reach a port on these addresses."""
     return any(not ipaddress.ip_address(address).is_loopback for address in addresses)
+
+
+def _public_url_warnings(config: Config) -> Iterator[str]:
+    if config.public_url is None:
+        return
+    try:
+        host = parse_host(urlsplit(config.public_url).netloc)
+    except ValueError:
+        # ``--allowed-hosts`` would refuse it, so there is no advice.
+        return
+    if not is_allowed_host(host, config.allowed_hosts, config.interface):
+        entry = f"[{host}]" if ":" in host else host
+        yield f"links to --public-url get 403, unless a proxy replaces the Host header: add {entry} to --allowed-hosts"
 
 
 def _token_warnings(config: Config) -> Iterator[str]:

@@ -5,20 +5,26 @@ rebinding, the site points its own name at the daemon, so that the origin looks 
 name that the daemon does not know. Neither check replaces a token.
 """
 
-import ipaddress
 import time
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from vizd.access.forwarded import Network, is_trusted_proxy
-from vizd.access.hosts import DEFAULT_PORTS, Origin, parse_host, parse_host_and_port, parse_origin
+from vizd.access.hosts import (
+    DEFAULT_PORTS,
+    LOOPBACK_NAMES,
+    Origin,
+    is_allowed_host,
+    parse_host,
+    parse_host_and_port,
+    parse_origin,
+)
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.tokens import FailedTokens, TokenFile
 
 __all__ = ["Admission", "Refused", "is_loopback"]
 
-LOOPBACK_NAMES = frozenset({"localhost", "127.0.0.1", "::1"})
 REQUESTS_PER_S = 100.0
 """The lasting rate of requests from one address. An open page sends about one a second."""
 MAX_REQUEST_BURST = 1_000
@@ -26,8 +32,6 @@ MAX_REQUEST_BURST = 1_000
 LOOPBACK_FACTOR = 10
 """Both limits are this much higher for loopback, where a proxy may send the requests of all clients. This does not
 apply with ``trusted_proxies``, because each client is then counted under its own address."""
-_WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bound
-"""The interfaces that mean all addresses of the machine."""
 _MAX_QUOTED_LENGTH = 80
 
 
@@ -106,12 +110,7 @@ class Admission:
             host = parse_host(header)
         except ValueError:
             return False
-        if host in LOOPBACK_NAMES or host in self.hosts or host in self.interfaces:
-            return True
-        # In a container, the daemon does not know the addresses of its published port. Any address is safe to allow,
-        # because DNS rebinding needs a name.
-        listens_on_all_addresses = not _WILDCARDS.isdisjoint(self.interfaces)
-        return listens_on_all_addresses and _is_address(host)
+        return is_allowed_host(host, self.hosts, self.interfaces)
 
     def check_rate(self, client: str) -> None:
         """Count a request of the client with this address, and check its rate.
@@ -214,11 +213,3 @@ class Admission:
 def _quote(header: str) -> str:
     """Return the start of a header in quotes, for a message. A client can make it very long."""
     return repr(header[:_MAX_QUOTED_LENGTH])
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
