@@ -53,6 +53,13 @@ class ApiTests(TestCase):
             error = self.error_of(port, Api.stats, scheme=scheme, timeout_s=0.5)
             self.assertEqual((str(error), error.retryable), (f"{scheme}://127.0.0.1:{port}/api/stats: timeout", True))
 
+    def test_the_use_in_a_second_event_loop_names_the_remedy(self) -> None:
+        api = Api(f"http://127.0.0.1:{self.daemon().http_port}")
+        for call in (api.stats, api.close):
+            asyncio.run(api.stats())
+            with self.assertRaisesRegex(RuntimeError, "^Event loop is closed: .* Use one Api for each loop"):
+                asyncio.run(call())
+
     def test_each_endpoint_has_a_method(self) -> None:
         daemon = self.daemon()
         publisher = daemon.publisher()

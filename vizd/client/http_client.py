@@ -3,8 +3,8 @@
 import asyncio
 import re
 import ssl
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
-from contextlib import aclosing, asynccontextmanager, suppress
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Mapping
+from contextlib import aclosing, asynccontextmanager, contextmanager, suppress
 from http import HTTPStatus
 from typing import Any
 
@@ -65,7 +65,8 @@ class HttpClient:
 
     async def close(self) -> None:
         """Close all connections."""
-        await self._http.aclose()
+        with _explaining_closed_loop():
+            await self._http.aclose()
 
     def url(self, path: str) -> str:
         """Return the URL of a path, for the text of an error."""
@@ -132,7 +133,8 @@ class HttpClient:
         request = self._http.build_request("GET", path, params=query, headers=headers, timeout=timeout)
         try:
             async with self._while_daemon_lives(is_costly):
-                response = await self._http.send(request, stream=True)
+                with _explaining_closed_loop():
+                    response = await self._http.send(request, stream=True)
             async with aclosing(response), aclosing(self._read_pieces(response, is_costly)) as pieces:
                 if response.status_code not in (HTTPStatus.OK, other_status):
                     raise await _read_refusal(url, response, pieces)
@@ -204,6 +206,20 @@ class HttpClient:
             elif "without sending a response" in reason:
                 reason += f"; {GRPC_PORT_ADVICE}"
         return DaemonError(f"{url}: {reason}", retryable=True)
+
+
+@contextmanager
+def _explaining_closed_loop() -> Iterator[None]:
+    """Add the remedy to asyncio's error about a connection of an earlier event loop."""
+    try:
+        yield
+    except RuntimeError as error:
+        if str(error) != "Event loop is closed":
+            raise
+        raise RuntimeError(
+            f"{error}: this Api has a connection of an earlier event loop. Use one Api for each loop: open it with"
+            " 'async with' in the coroutine that asyncio.run runs"
+        ) from None
 
 
 def decode_map(url: str, text: bytes) -> dict[str, Any]:
