@@ -156,6 +156,15 @@ class DaemonTests(VizctlCase):
         self.assertEqual(self.vizctl(*history, "--nodes", "2,not:1", "--shards", "not:1,not:2").stderr, "")
         self.assertEqual(self.vizctl(*history, "--nodes", "not:2,1,2").stderr, "")
 
+    def test_an_empty_list_selects_everything_with_a_warning(self) -> None:
+        self.send(1, "db-1", 1)
+        history = ("--url", self.url, "--json", "history")
+        for name in ("nodes", "shards", "types"):
+            result = self.vizctl(*history, f"--{name}", "")
+            self.assertIn('"Fsync"', result.stdout)
+            self.assertEqual(result.stderr, f"vizctl: warning: --{name} is empty, so it selects all {name}\n")
+        self.assertEqual(self.vizctl(*history, "--nodes", "", "--nodes", "1,").stderr, "")
+
     def test_kinds_exclusions_and_a_range_that_begins_before_the_log(self) -> None:
         self.send(1, "db-1", 1)
         self.send(2, "db-2", 2).send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])

@@ -36,11 +36,13 @@ class FilterOptions(NamedTuple):
     :ivar nodes: as they were typed: numbers, names or labels. ``resolve_filter`` turns them into numbers.
     :ivar types: the names of types and kinds, such as ``Raft`` or ``-Wal.Fsync``.
     :ivar shards: the numbers of shards, and exclusions such as ``not:7``.
+    :ivar empty_options: the options that were given without any item, such as ``--nodes``.
     """
 
     nodes: Sequence[str]
     types: Sequence[str]
     shards: Sequence[int | str]
+    empty_options: Sequence[str] = ()
 
     @property
     def is_empty(self) -> bool:
@@ -154,8 +156,12 @@ def with_filter_options(command: Command) -> Command:
         **values: Any,
     ) -> Any:
         # An option can be repeated. Each use of it has given one list, and these are joined.
+        uses_by_option = {"--nodes": nodes, "--types": types, "--shards": shards}
         filter_options = FilterOptions(
-            nodes=list(chain(*nodes)), types=list(chain(*types)), shards=list(chain(*shards))
+            nodes=list(chain(*nodes)),
+            types=list(chain(*types)),
+            shards=list(chain(*shards)),
+            empty_options=[option for option, uses in uses_by_option.items() if uses and not any(uses)],
         )
         return command(*arguments, filter_options=filter_options, **values)
 
@@ -168,9 +174,11 @@ def with_filter_options(command: Command) -> Command:
 async def resolve_filter(output: Output, api: Api, filter_options: FilterOptions) -> dict[str, Any]:
     """Return the arguments ``nodes``, ``types`` and ``shards`` of a request, with each node as its number.
 
-    :param output: receives a warning for each number of a node or shard that the daemon does not know.
+    :param output: receives a warning for each empty option, and each number of a node or shard that is not known.
     :raises click.UsageError: no node has one of the names.
     """
+    for option in filter_options.empty_options:
+        output.print_warning(f"{option} is empty, so it selects all {option.removeprefix('--')}")
     nodes: list[int | str] = []
     if filter_options.nodes:
         nodes = await _resolve_nodes(output, api, filter_options.nodes)
