@@ -3,12 +3,12 @@
 import socket
 import ssl
 import threading
+from functools import partial
 from pathlib import Path
 
 from apprise import URLBase
 from twisted.internet.defer import Deferred, ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
-from urllib3.util import connection
 
 from tests.support.certificates import Authority
 from tests.support.mail_server import MailServer
@@ -27,6 +27,7 @@ from vizd.diagnosis.notify.transport import SEND_TIMEOUT_S, ThreadTransport
 FIRST_TIMEOUT_S = 0.05
 SLOW_STEP_S = 0.2
 PAGE = Message("Title", "Body", "failure")
+HTTP_URL = "json://127.0.0.1:{}/?format=text"
 MAIL_URL = "mailto://127.0.0.1:{}?from=a@b.example"
 
 
@@ -92,33 +93,55 @@ class SlowStepTests(SynchronousTestCase):
             self.assertEqual(adapter_of(plugin).timeout_advice(plugin) is not None, is_given, start)
 
     def connect_timeouts(self) -> list[float]:
-        """Return a list that receives the timeout of each further HTTP connection."""
+        """Return a list that receives the timeout of each further TCP connection, except those of the proxy."""
         timeouts_s = []
-        create_connection = connection.create_connection
 
-        def record(address: tuple[str, int], timeout_s: float, **options: object) -> socket.socket:
-            timeouts_s.append(timeout_s)
-            return create_connection(address, timeout_s, **options)
+        def record(client: socket.socket, address: tuple[str, int]) -> None:
+            if client.gettimeout():
+                timeouts_s.append(round(client.gettimeout(), 2))
+            super(socket.socket, client).connect(address)
 
-        self.patch(connection, "create_connection", record)
+        self.patch(socket.socket, "connect", record)
         return timeouts_s
 
-    def test_cto_wins(self) -> None:
-        timeouts_s = self.connect_timeouts()
-        receiver = self.slow_handshake("&rto=20&cto=0.02")
-        self.time_out(receiver)
-        self.time_out(receiver)
-        self.assertEqual(timeouts_s, [0.02, 0.02])
+    def dropping_port(self) -> int:
+        """Return a port whose queue is full, so that it drops the packets of new connections."""
+        address = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0)).getsockname()
+        self.enterContext(socket.create_connection(address))
+        return address[1]
 
-    def test_a_host_that_drops_packets_gets_more_time_only_when_another_daemon_could_take_over(self) -> None:
-        self.patch(receivers, "_SLOW_ANSWER_S", SLOW_STEP_S)
-        full = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0))
-        self.enterContext(socket.create_connection(full.getsockname()))
+    def test_cto_wins(self) -> None:
+        receiver = self.slow_handshake("&rto=20&cto=0.02")
+        # With the time of rto, the message would arrive then.
+        may_continue = threading.Timer(10, self.proxy.heal)
+        self.addCleanup(may_continue.cancel)
+        may_continue.start()
+        self.time_out(receiver)
+        self.time_out(receiver)
+
+    def test_a_host_that_drops_packets_gets_more_time_only_after_another_daemon_had_its_chance(self) -> None:
+        self.patch(receivers, "_SLOW_ANSWER_S", 2 * FIRST_TIMEOUT_S)
+        port = self.dropping_port()
         timeouts_s = self.connect_timeouts()
-        receiver = receiver_of(f"json://127.0.0.1:{full.getsockname()[1]}/")
-        for _ in range(HAND_OVER_FAILURES + 1):
-            self.assertEqual(receiver.send(PAGE), NO_ANSWER)
-        self.assertEqual(timeouts_s, [FIRST_TIMEOUT_S] * HAND_OVER_FAILURES + [SLOW_STEP_S])
+        for url in (HTTP_URL, MAIL_URL):
+            receiver = receiver_of(url.format(port))
+            waits_s = []
+            for _ in range(HAND_OVER_FAILURES + 1):
+                timeouts_s.clear()
+                self.assertEqual(receiver.send(PAGE), NO_ANSWER)
+                waits_s.append(sum(timeouts_s))
+            self.assertEqual(waits_s, [FIRST_TIMEOUT_S] * HAND_OVER_FAILURES + [2 * FIRST_TIMEOUT_S])
+
+    def test_rto_does_not_lengthen_the_wait_for_a_dead_address_beside_one_that_works(self) -> None:
+        webhook = Webhook()
+        self.addCleanup(webhook.close)
+        resolve = partial(socket.getaddrinfo, "127.0.0.1", type=socket.SOCK_STREAM)
+        dead = resolve(self.dropping_port())
+        self.patch(socket, "getaddrinfo", lambda _host, port, *_: dead + resolve(port))
+        timeouts_s = self.connect_timeouts()
+        for url in (HTTP_URL.format(webhook.port), MAIL_URL.format(MailServer(self).port)):
+            self.assertIsNone(receiver_of(f"{url}&rto=20").send(PAGE))
+        self.assertEqual(timeouts_s, [FIRST_TIMEOUT_S] * 4)
 
 
 class OverdueDeliveryTests(SynchronousTestCase):

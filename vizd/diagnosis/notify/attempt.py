@@ -6,19 +6,23 @@ secret. So only our own words leave this module.
 """
 
 import logging
+import math
 import re
 import smtplib
+import socket
 import sys
 import threading
 import warnings
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from http import HTTPStatus
 from typing import Any
 
 import requests
 from urllib3.exceptions import InvalidHeader
-from urllib3.util import Retry
+from urllib3.util import Retry, connection
 
 from vizd.diagnosis.notify.connection_errors import causes_of, describe_connection_error
 
@@ -35,9 +39,11 @@ _NO_CONNECTION = re.compile(r"connection error|socket exception", re.IGNORECASE)
 _REFUSED_ADDRESS = re.compile(r"SMTP recipient \S+ was refused: (?P<code>\d{3})")
 
 _current = threading.local()
-"""Has the ``attempt`` that this thread is making, and the ``trusts_redirects`` of ``observe_attempt``."""
+"""Has the ``attempt`` that this thread is making, and the keyword arguments of ``observe_attempt``."""
 _send_request = requests.Session.send
 """The original method, which ``watch_libraries`` replaces."""
+_CONNECT_FUNCTIONS = {module: module.create_connection for module in (connection, socket)}
+"""The same for the functions with which ``urllib3`` and ``smtplib`` open a TCP connection."""
 
 
 @dataclass(slots=True)
@@ -47,7 +53,7 @@ class Attempt:
     :ivar error: why it has failed; ``None`` if it has not.
     :ivar is_partly_sent: it has failed, but one of several recipients has accepted it.
     :ivar retry_after_s: the pause that the server has asked for.
-    :ivar is_unreachable: an HTTP server has not accepted the TCP connection in time.
+    :ivar is_unreachable: the server has not accepted the TCP connection in time.
     """
 
     error: str | None = None
@@ -65,12 +71,15 @@ class _LostInRedirect(requests.RequestException):
     """A server has redirected a request to a page that has not got the message."""
 
 
-def observe_attempt(send: Callable[[Callable[[], None]], bool], *, trusts_redirects: bool) -> Attempt:
+def observe_attempt(
+    send: Callable[[Callable[[], None]], bool], *, trusts_redirects: bool, address_timeout_s: float = math.inf
+) -> Attempt:
     """Call ``send`` in this thread, and return what has happened. Of several errors, the last one counts.
 
     :param send: hands a message to Apprise, and returns whether all recipients have accepted it. It calls its argument
         when one of them has.
     :param trusts_redirects: the URL says that a redirect is no sign of a lost message.
+    :param address_timeout_s: the time in which an address of the host has to connect, before the next one is tried.
     """
     attempt = Attempt()
 
@@ -79,6 +88,7 @@ def observe_attempt(send: Callable[[Callable[[], None]], bool], *, trusts_redire
 
     _current.attempt = attempt
     _current.trusts_redirects = trusts_redirects
+    _current.address_timeout_s = address_timeout_s
     try:
         if send(note_accepted):
             # Apprise has recovered from any error that was noted.
@@ -104,8 +114,10 @@ def watch_libraries() -> None:
         logger.propagate = False
     # Apprise logs the errors of a mail server at this level.
     logging.getLogger("apprise").setLevel(logging.DEBUG)
-    # Apprise takes no session and no hook. Outside of an attempt, the replacement only calls the original.
+    # Apprise takes no session and no hook. Outside of an attempt, each replacement only calls its original.
     requests.Session.send = _send_observed  # type: ignore[method-assign]
+    for module, connect in _CONNECT_FUNCTIONS.items():
+        module.create_connection = partial(_connect_observed, connect)  # type: ignore[attr-defined]
 
 
 class _ErrorHandler(logging.Handler):
@@ -148,6 +160,27 @@ def _describe_error(error: OSError) -> str:
     return describe_connection_error(error)
 
 
+def _connect_observed(connect: Callable[..., socket.socket], *arguments: Any, **options: Any) -> socket.socket:
+    """Open a TCP connection as ``connect`` does, but try all addresses of the host briefly before waiting for one.
+
+    Otherwise an address that drops packets would delay each message by the long timeout of a slow receiver.
+    """
+    attempt = getattr(_current, "attempt", None)
+    has_timeout = len(arguments) > 1 and isinstance(arguments[1], int | float)
+    if attempt is None or not has_timeout:
+        return connect(*arguments, **options)
+    address, timeout_s, *others = arguments
+    brief_s = min(timeout_s, _current.address_timeout_s)
+    for limit_s in filter(None, (brief_s, timeout_s - brief_s)):
+        with suppress(TimeoutError):
+            connected = connect(address, limit_s, *others, **options)
+            # The later steps use the timeout of the socket.
+            connected.settimeout(timeout_s)
+            return connected
+    attempt.is_unreachable = True
+    raise TimeoutError("timed out")
+
+
 def _send_observed(self: requests.Session, request: requests.PreparedRequest, **options: Any) -> requests.Response:
     """Send a request as ``requests`` does, and note its answer in the current attempt.
 
@@ -157,11 +190,7 @@ def _send_observed(self: requests.Session, request: requests.PreparedRequest, **
     if attempt is None:
         return _send_request(self, request, **options)
     earlier_error = attempt.error
-    try:
-        response = _send_request(self, request, **options)
-    except requests.ConnectTimeout:
-        attempt.is_unreachable = True
-        raise
+    response = _send_request(self, request, **options)
     if response.status_code >= HTTPStatus.MULTIPLE_CHOICES:
         attempt.error = f"it answered with HTTP status {response.status_code}"
         attempt.retry_after_s = _retry_after_s(response)

@@ -70,6 +70,7 @@ class Receiver:
         self._timeout_advice = self._adapter.timeout_advice(plugin)
         self._logged_in_plugin: Any = None
         """A plugin that is kept for the next message, because it has a session."""
+        self._usual_connect_s: float = plugin.socket_connect_timeout
         self._is_slow = False
         """Whether an answer has ever timed out."""
         self._unreachable_count = 0
@@ -98,7 +99,9 @@ class Receiver:
     def attempt(self, message: Message) -> Attempt:
         """Send a message, wait for the answer, and return what has happened. One thread may call this at a time."""
         trusts_redirects = self._parameters.get("redirect", "").lower() in ("yes", "true")
-        attempt = observe_attempt(partial(self._notify, message), trusts_redirects=trusts_redirects)
+        attempt = observe_attempt(
+            partial(self._notify, message), trusts_redirects=trusts_redirects, address_timeout_s=self._usual_connect_s
+        )
         if attempt.error == NO_ANSWER:
             self._is_slow = True
             if self._timeout_advice is not None:
