@@ -113,6 +113,7 @@ class HeartbeatTests(SynchronousTestCase):
         for url, exempting, others in (
             ("https://a.b.example", "* b.example .b.example A.b.example:443", "x.a.b.example ample .a.b.example"),
             ("https://b.example:81", "https://b.example b.example:81", "http://b.example b.example:82 b.example:x ["),
+            ("https://b.example:81", "https://* :81", "http://* :82"),
             ("http://10.1.2.3", "10.1.2.3 10.0.0.0/8 10.1.2.3:80", "10.2.0.0/16 fd00::/8"),
             ("http://[fd00::1]:81", "fd00::1 [fd00::1] [fd00::1]:81 fd00::/8", "::1 [fd00::1]:82 10.0.0.0/8"),
         ):

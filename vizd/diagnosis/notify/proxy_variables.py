@@ -49,9 +49,12 @@ def _exempts(entry: str, target: SplitResult) -> bool:
         has_other_port = pattern.port is not None and _port_of(target) != pattern.port
     except ValueError:
         return False
-    if has_other_port or pattern.scheme not in ("all", target.scheme) or not pattern.hostname:
+    if has_other_port or pattern.scheme not in ("all", target.scheme):
         return False
-    name = pattern.hostname.removeprefix("*")
+    name = (pattern.hostname or "").removeprefix("*")
+    if not name:
+        # Such as ``https://*`` or ``:8080``, but not an empty entry.
+        return "://" in entry or pattern.port is not None
     # A name also stands for its subdomains. With a leading dot, it stands only for these.
     return host == name or host.endswith("." + name.removeprefix("."))
 
