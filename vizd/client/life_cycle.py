@@ -1,17 +1,18 @@
 """The life cycle of a publisher: how it starts, and each way in which it ends.
 
-    state          event                                       next state
-    -------------  ------------------------------------------  ------------
-    NEW            start                                       RUNNING
-    NEW, RUNNING   close, wait_closed                          CLOSED
-    RUNNING        close gives up on a blocked thread          CLOSING_LATE
-    CLOSING_LATE   the thread has continued, and has closed    CLOSED_LATE
-    CLOSED_LATE    close sends what is left, on a new thread   CLOSED
-    CLOSED         close gives up on a blocked thread          CLOSING_LATE
-    any            cancel                                      CLOSED
+The publisher's thread is *blocked* if it does not answer, as when it waits for the lock of a log handler. ``close``
+then gives up, and requests a *late close*, which the thread completes by itself. A further ``close`` waits for it.
 
-A *late close* is one that the thread completes by itself, after ``close`` has returned. A further ``close`` waits for
-it. Only this module decides about these steps; the thread, the sender and the outbox carry them out.
+    state             cause                           next state     method
+    ----------------  ------------------------------  -------------  -------------------
+    NEW               start                           RUNNING        _start_sending
+    NEW, RUNNING      close, wait_closed              CLOSED         _refuse_events
+    RUNNING, CLOSED   close, with a blocked thread    CLOSING_LATE   _begin_late_close
+    CLOSING_LATE      the thread ends the late close  CLOSED_LATE    wait_closed
+    CLOSED_LATE       close, if events are left       CLOSED         _send_on_new_thread
+    any               cancel                          CLOSED         cancel
+
+Any other call leaves the state as it is. The thread, the sender and the outbox only carry out these steps.
 """
 
 import logging
@@ -49,11 +50,11 @@ class _State(Enum):
     RUNNING = auto()
     """Events are sent."""
     CLOSING_LATE = auto()
-    """The thread has been asked for a late close. It drops new events from when it continues."""
+    """The thread has been asked for a late close. New events are dropped once the thread continues."""
     CLOSED_LATE = auto()
     """The late close has ended. It may have left events, which a further ``close`` sends."""
     CLOSED = auto()
-    """New events are dropped. The call that has closed the publisher may still be flushing."""
+    """New events are dropped. Earlier ones may still be sent, as by the flush of ``close``."""
 
 
 _OPEN = (_State.NEW, _State.RUNNING)
@@ -106,6 +107,7 @@ class LifeCycle:
         self._sending: Future[None] | None = None
         """The call of ``Sender.run``; ``None`` before ``start``."""
         self._late_close: Future[bool] | None = None
+        """The late call of ``wait_closed``; only in CLOSING_LATE and CLOSED_LATE."""
         self._is_closed = False
 
     @property
@@ -145,7 +147,7 @@ class LifeCycle:
             return False
         late_close = self._late_close
         if late_close is not None and self._can_wait_for_thread:
-            return self._close_after(late_close, timeout_s)
+            return self._close_after_late_close(late_close, timeout_s)
         return self._close_now(timeout_s)
 
     def cancel(self) -> None:
@@ -189,7 +191,7 @@ class LifeCycle:
         self._outbox.close()
 
     def _close_now(self, timeout_s: float) -> bool:
-        """Go to CLOSED, or to CLOSING_LATE if the thread is blocked."""
+        """Close the publisher and wait for that, or go to CLOSING_LATE if the thread is blocked."""
         try:
             flushed = self._run_on_thread(self.wait_closed, timeout_s)
         except _ThreadBlocked:
@@ -210,7 +212,7 @@ class LifeCycle:
         def finish(closing: "Future[bool]") -> None:
             if own_thread is not None:
                 own_thread.stop()
-            # After ``cancel``, no further ``close`` sends anything.
+            # After ``cancel``, a further ``close`` does not connect again.
             if self._late_close is closing and not self._outbox.is_empty:
                 self._log.warning("%s: closed with unsent events; a further close() sends them", self._node_name)
 
@@ -219,7 +221,7 @@ class LifeCycle:
         self._late_close.add_done_callback(finish)
         self._thread.delay_stop(self._late_close)
 
-    def _close_after(self, late_close: "Future[bool]", timeout_s: float | None) -> bool:
+    def _close_after_late_close(self, late_close: "Future[bool]", timeout_s: float | None) -> bool:
         """Wait for CLOSED_LATE, and send what is left, as a program expects after its signal handler."""
         limit_s = math.inf if timeout_s is None else timeout_s
         deadline_s = time.monotonic() + limit_s
