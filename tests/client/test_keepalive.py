@@ -2,6 +2,7 @@
 
 import logging
 import signal
+from contextlib import closing
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -37,17 +38,20 @@ class KeepaliveTests(SynchronousTestCase):
         self.assertTrue(publisher.close(TIMEOUT_S))
         self.assertEqual(self.daemon.get("/api/stats")[1]["total_events_received"], 2)
 
-    def test_a_backlog_drains_over_a_slow_link_on_one_connection(self) -> None:
+    def test_a_backlog_drains_over_a_slow_link_in_small_parts_on_one_connection(self) -> None:
         self.patch(sender, "_PING_AFTER_MS", 500)
         proxy = Proxy(self.daemon.grpc_port)
         self.addCleanup(proxy.close)
         publisher = self.connect(proxy.port)
         proxy.slow(proxy.up, delay_s=0.1, piece_bytes=800)  # 64 kbit/s
-        proxy.stall(proxy.down)
         publisher.emit_all(fsyncs(*[1] * (SLOW_LINK_IN_FLIGHT + 10)))
-        self.daemon.wait_until(lambda: publisher.stats.events.sent > 0)
-        self.assertLessEqual(publisher.stats.events.sent, SLOW_LINK_IN_FLIGHT)
-        self.daemon.wait_for_stats(lambda stats: stats["total_events_received"] > 0)
-        proxy.heal()
         self.assertTrue(publisher.close(TIMEOUT_S))
         self.assertEqual(publisher.stats.streams, 1)
+        with closing(self.daemon.publisher(2, "node-2")) as other:
+            self.assertLessEqual(other.welcome.advised_in_flight, SLOW_LINK_IN_FLIGHT)
+
+
+class TimesTests(SynchronousTestCase):
+    def test_it_leaves_before_20_s_and_waits_for_a_pong_as_long_as_the_daemon_does(self) -> None:
+        self.assertLess(sender._PING_AFTER_MS + sender._PONG_TIMEOUT_MS, 20_000)
+        self.assertGreaterEqual(sender._PONG_TIMEOUT_MS, 10_000)

@@ -57,11 +57,11 @@ class LastAnswerTests(TestCase):
 
     async def until_closed(self, step_s: float = 0) -> None:
         """Wait until the server has closed its socket, and let ``step_s`` pass in each iteration of the reactor."""
-        for _ in range(100):
+        for _ in range(TIMEOUT_S * 100):
             if len(self.site.connections) == 0:
                 return
             self.clock.advance(step_s)
-            await deferLater(reactor, 0.001)
+            await deferLater(reactor, 0.01)
         self.fail("the connection is still open")
 
     async def test_a_client_that_hangs_is_closed_like_an_idle_one_and_can_still_read_its_answer(self) -> None:

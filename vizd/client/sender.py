@@ -22,8 +22,9 @@ from vizd.wire.vizd_pb2 import Hello, Welcome
 
 __all__ = ["Sender", "StreamSettings"]
 
-_PING_AFTER_MS = 10_000
-"""gRPC pings a daemon that has sent nothing for this time. The daemon allows one ping in 5 s."""
+_PING_AFTER_MS = 8_000
+"""gRPC pings a daemon that has sent nothing for this time. The daemon allows one ping in 5 s. Behind a load
+balancer, the node has to reach another daemon within 20 s in all, because that one then pages."""
 _PONG_TIMEOUT_MS = 10_000
 """The connection ends if a ping has no answer in this time. A ping waits behind the events that are being sent, so 5 s
 would cut a link of 64 kbit/s during a backlog."""
