@@ -5,7 +5,6 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
-from tests.support.log_lines import logged
 from tests.support.notifications import ThreadsClock, expiry_in, without_new_threads
 from tests.support.unreadable import unreadable
 from tests.support.web.webhook import Webhook
@@ -124,14 +123,28 @@ class NotifierTests(SynchronousTestCase):
         self.clock.run(3)
         return kinds
 
-    def test_an_unreadable_record_holds_back_no_message_and_counts_again_after_its_repair(self) -> None:
+    def test_a_message_that_was_sent_while_the_record_was_unreadable_is_not_repeated(self) -> None:
+        path = Path(self.mktemp())
+        self.kinds_with_record(path)
+        self.kill(2)
+        with unreadable(path), self.assertLogs("vizd.notify") as logs:
+            self.assertEqual([self.kinds_with_record(path), self.kinds_with_record(path)], [["failure"], []])
+        self.assertIn(str(path), logs.output[0])
+        self.assertEqual((self.kinds_with_record(path), list(path.parent.iterdir())), ([], [path]))
+
+    def test_an_end_that_only_the_unreadable_record_owes_is_sent_after_its_repair(self) -> None:
         path = Path(self.mktemp())
         self.kill(2)
-        self.assertEqual(self.kinds_with_record(path), ["failure"])
-        with unreadable(path), logged() as lines:
-            self.assertEqual(self.kinds_with_record(path), ["failure"])
-        self.assertEqual(sum(f"{path} could not be read, and is kept" in text for _, text in lines), 1)
-        self.assertEqual(self.kinds_with_record(path), [])
+        self.kinds_with_record(path)
+        self.cluster.forget(2)
+        self.cluster.wait(120)
+        self.webhook.status = 500
+        self.kinds_with_record(path)
+        self.webhook.status = 200
+        with unreadable(path), self.assertLogs("vizd.notify"):
+            self.assertEqual(self.kinds_with_record(path), [])
+        self.assertEqual(len(self.kinds_with_record(path)), 1)
+        self.assertRegex(self.webhook.posts[-1]["title"], "^ENDED")
 
     def test_a_damaged_record_is_kept_under_another_name_and_the_recording_goes_on(self) -> None:
         path = Path(self.mktemp())

@@ -221,9 +221,8 @@ class Dispatcher(Generic[R]):
 
         try:
             return create(await self._store.load())
-        except (OSError, ValueError) as error:
-            if isinstance(error, ValueError):
-                self._store.mark_damaged()
+        except ValueError as error:
+            self._store.mark_damaged()
             self._warn_once(f"the record of sent notifications can't be read, so some may be repeated: {error}")
             return create(b"")
 

@@ -7,9 +7,10 @@ import msgspec
 
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.pace import Pace
+from vizd.diagnosis.notify.stake import ENDED
 from vizd.diagnosis.notify.state_v1 import OldReceiver, OldState
 
-__all__ = ["Addressee", "State", "decode_state"]
+__all__ = ["Addressee", "State", "decode_state", "join_states"]
 
 _FORMAT = 2
 """The format that is written. ``state_v1`` converts the first one."""
@@ -68,6 +69,32 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
     for notice in state.notices.values():
         _separate_advice(notice)
     return state
+
+
+def join_states(first: bytes, second: bytes) -> bytes:
+    """Return one stored state for two, of which the newer one began without the older one. Either can be empty.
+
+    The newer one decides. The older one adds the notices and the open alerts that only it knows.
+
+    :raises ValueError: one of them can't be read.
+    """
+    if not first or not second:
+        return first or second
+    try:
+        states = [msgspec.json.decode(stored, type=State) for stored in (first, second)]
+    except msgspec.DecodeError as error:
+        raise ValueError(str(error)) from None
+    older, newer = sorted(states, key=lambda state: state.now_s)
+    for notice in older.notices.values():
+        has_ended_since = notice.level != ENDED and notice.id in newer.ended
+        if notice.id in newer.notices:
+            for key, earlier in notice.knowledge.items():
+                knowledge = newer.notices[notice.id].known_by(key)
+                only_earlier = [alert for alert in earlier.alerts if alert not in knowledge.alerts]
+                knowledge.alerts = only_earlier + knowledge.alerts
+        elif not has_ended_since:
+            newer.notices[notice.id] = notice
+    return msgspec.json.encode(newer)
 
 
 def _separate_advice(notice: Notice) -> None:

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
 
+from vizd.diagnosis.notify.state import join_states
 from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
 
@@ -88,7 +89,7 @@ class Sender(NamedTuple):
 
 
 class Store(ABC):
-    """Keeps the state of one schedule. Its methods can raise ``StoreUnavailable``, and the ``OSError`` of a file.
+    """Keeps the state of one schedule. Its methods can raise ``StoreUnavailable``, and ``save`` an ``OSError``.
 
     Only a store that several daemons share overrides ``acquire`` and ``release``, and sets ``is_shared``.
     """
@@ -97,7 +98,7 @@ class Store(ABC):
 
     @abstractmethod
     async def load(self) -> bytes:
-        """Return what was saved last; empty if there is nothing."""
+        """Return what was saved last; empty if there is nothing. It may raise ``ValueError`` if that is damaged."""
 
     @abstractmethod
     async def save(self, state: bytes) -> None:
@@ -149,40 +150,46 @@ class Memory:
 class FileStore(Store):
     """A file in ``--data-dir``. It is never replaced unless it has been read.
 
-    A file that can't be read, as when it belongs to root, stays for the next start. It has the alerts that are open
-    at the pagers. A damaged file is set aside.
+    While it can't be read, as when it belongs to root, the state is saved in an interim file. The first start that
+    can read both joins them. Damaged files are set aside.
     """
 
     def __init__(self, path: Path, reactor: Any) -> None:
-        self._path = path
+        self._paths = (path, path.with_stem(f"{path.stem}-interim"))
         self._reactor = reactor
-        self._is_unread = False
+        self._unread: set[Path] = set()
         self._is_damaged = False
 
     async def load(self) -> bytes:
-        reading = ensureDeferred(self._in_thread(self._path.read_bytes))
+        self._unread.clear()
+        usual, interim = [await self._read(path) for path in self._paths]
+        return join_states(usual, interim)
+
+    async def _read(self, path: Path) -> bytes:
+        """Return the content of a file. It is empty if the file is missing, or can't be read, which is logged."""
+        reading = ensureDeferred(self._in_thread(path.read_bytes))
         try:
             return await reading.addTimeout(_READ_TIMEOUT_S, self._reactor)
         except FileNotFoundError:
             return b""
         except TimedOut:
-            # After one slow read, an operator has nothing to correct. So the recording has to go on without a restart.
-            self.mark_damaged()
-            raise TimeoutError(f"a read of {self._path} has not ended in {_READ_TIMEOUT_S} s") from None
-        except OSError:
-            self._is_unread = True
-            raise
+            reason = f"the read has not ended in {_READ_TIMEOUT_S} s"
+        except OSError as error:
+            reason = str(error.strerror)
+        self._unread.add(path)
+        _log.warning(
+            "the record of sent notifications can't be read, so some may be repeated: %s: %s; it counts again at the"
+            " first start that can read it",
+            path,
+            reason,
+        )
+        return b""
 
     def mark_damaged(self) -> None:
         self._is_damaged = True
 
     async def save(self, state: bytes) -> None:
-        if self._is_unread:
-            raise OSError(f"{self._path} could not be read, and is kept; make it readable, and restart the daemon")
-        if self._is_damaged:
-            await self._in_thread(lambda: set_aside(self._path, _log))
-            self._is_damaged = False
-        await self._in_thread(lambda: self._write(state))
+        await self._in_thread(lambda: self._replace_files(state))
 
     async def _in_thread(self, call: Callable[[], T]) -> T:
         try:
@@ -190,14 +197,32 @@ class FileStore(Store):
         except NoThread as error:
             raise StoreUnavailable(str(error)) from error
 
-    def _write(self, state: bytes) -> None:
-        """Replace the file completely or not at all."""
-        new_path = self._path.with_suffix(".new")
-        with open(new_path, "wb", opener=_open_private) as file:
-            file.write(state)
-            file.flush()
-            os.fsync(file.fileno())
-        new_path.replace(self._path)
+    def _replace_files(self, state: bytes) -> None:
+        """Replace the files that were read by one with this state. This blocks."""
+        if self._unread:
+            # A read can time out although there is no such file.
+            self._unread.intersection_update(self._paths[0].parent.iterdir())
+        replaceable = [path for path in self._paths if path not in self._unread]
+        if not replaceable:
+            raise OSError(f"neither {self._paths[0]} nor its interim file could be read; correct them, and restart")
+        if self._is_damaged:
+            for path in replaceable:
+                set_aside(path, _log)
+            self._is_damaged = False
+        first, *others = replaceable
+        _write(first, state)
+        for path in others:
+            path.unlink(missing_ok=True)
+
+
+def _write(path: Path, state: bytes) -> None:
+    """Replace a file completely or not at all."""
+    new_path = path.with_suffix(".new")
+    with open(new_path, "wb", opener=_open_private) as file:
+        file.write(state)
+        file.flush()
+        os.fsync(file.fileno())
+    new_path.replace(path)
 
 
 def _open_private(path: str, flags: int) -> int:
