@@ -87,6 +87,26 @@ class OpenIncidentTests(StoppingCase):
         self.assertEqual(self.begin.read_bytes(), self.events)
         self.assertLess(self.served.json(self.incident)["parts"][0]["from_ms"], self.died_ms)
 
+    def test_without_a_timely_repair_the_end_is_saved_in_a_second_entry(self) -> None:
+        self.stop_in_long_incident()
+        with unreadable(self.entry):
+            self.add_daemon()
+            self.cluster.restart(2)
+            self.pass_time(130)
+        self.start(DAY_MS)
+        self.assertEqual((self.begin.read_bytes(), len(self.listed())), (self.events, 2))
+        self.assertIn("came back", self.report(self.incident))
+
+    def test_an_incident_that_has_ended_gets_no_second_entry(self) -> None:
+        self.outage(5)
+        self.stop()
+        [entry] = self.path.glob("*.entry.json.gz")
+        with unreadable(entry):
+            self.add_daemon()
+            self.pass_time(130)
+        self.start(DAY_MS)
+        self.assertEqual(len(self.listed()), 1)
+
     def test_the_parts_of_a_damaged_entry_are_kept_and_saving_goes_on(self) -> None:
         self.stop_in_long_incident()
         self.entry.write_text("damage")
@@ -94,6 +114,13 @@ class OpenIncidentTests(StoppingCase):
         self.pass_time(3)
         self.assertEqual(self.begin.with_suffix(".vizd.damaged-1").read_bytes(), self.events)
         self.assertEqual(len(Directory(self.path).read().entries), 1)
+
+    def test_the_parts_of_an_entry_that_was_removed_are_kept(self) -> None:
+        self.stop_in_long_incident()
+        self.entry.unlink()
+        self.add_daemon()
+        self.pass_time(3)
+        self.assertEqual(self.begin.with_suffix(".vizd.damaged-1").read_bytes(), self.events)
 
     def test_an_unreadable_part_is_not_replaced(self) -> None:
         self.start(DAY_MS, history_ms=600_000)

@@ -61,14 +61,17 @@ class AvailabilitySaver:
         await self._read(_FILES, self._disk.run)
 
     def report_errors(self) -> None:
-        """Report each file whose last read has failed."""
+        """Report why the last read has failed, if it has."""
         for file_name, error in self._errors.items():
             path = self._disk.directory.path / file_name
             problem = "can't be read" if isinstance(error, OSError) else "is damaged"
             text = f"{path} {problem}, so the availability of earlier days is not known: {describe_error(error)}"
             if isinstance(error, PermissionError):
-                text += "; the file is kept, and counts again when it belongs to the daemon's user"
+                text += "; the file is kept, and counts again when the daemon's user can read it"
             self._disk.report_error(text)
+            if isinstance(error, OSError):
+                # If the directory is the cause, the interim file has the same error even if it does not exist.
+                break
 
     async def _read(self, file_names: Iterable[str], run: _RunJob) -> None:
         for file_name in file_names:

@@ -14,7 +14,7 @@ import msgspec
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident, Observation
 
-__all__ = ["BEGIN", "END", "NAME", "OUTAGES", "PARTS", "Catalog", "Entry", "Span", "Usage", "new_entry"]
+__all__ = ["BEGIN", "END", "NAME", "OUTAGES", "PARTS", "Catalog", "Entry", "Span", "Usage", "entry_name", "new_entry"]
 
 BEGIN = "begin"
 END = "end"
@@ -94,11 +94,16 @@ class Entry(msgspec.Struct, frozen=True):
 
 def new_entry(incident: Incident, epoch: bytes, now_ms: int) -> Entry:
     """Return the entry of an incident that has not been saved yet."""
-    start = datetime.fromtimestamp(incident.from_ms // 1_000, UTC)
-    safe_id = re.sub(f"[^{_ID_CHARACTERS}]", "_", incident.id)
-    # The end of a long id is kept, because it has the number that makes the id unique.
-    name = f"{start:%Y%m%dT%H%M%SZ}-{safe_id[-_MAX_ID_LENGTH:]}"
+    name = entry_name(incident.id, incident.from_ms)
     return Entry(name, epoch, incident, first_ms=max(now_ms, incident.from_ms), saved_ms=now_ms)
+
+
+def entry_name(incident_id: str, start_ms: int) -> str:
+    """Return a name that matches ``NAME``."""
+    start = datetime.fromtimestamp(start_ms // 1_000, UTC)
+    safe_id = re.sub(f"[^{_ID_CHARACTERS}]", "_", incident_id)
+    # The end of a long id is kept, because it has the number that makes the id unique.
+    return f"{start:%Y%m%dT%H%M%SZ}-{safe_id[-_MAX_ID_LENGTH:]}"
 
 
 class Usage(NamedTuple):
@@ -130,8 +135,9 @@ class Catalog:
         return sum(usage.size_bytes for usage in self.usage.values())
 
     def entry_of(self, incident: Incident) -> Entry | None:
-        """Return the entry of an incident of the log; ``None`` if it has not been saved."""
-        return next((entry for entry in self.entries.values() if entry.is_of(incident)), None)
+        """Return the newest entry of an incident of the log; ``None`` if it has not been saved."""
+        entries = (entry for entry in self.entries.values() if entry.is_of(incident))
+        return max(entries, key=lambda entry: entry.first_ms, default=None)
 
     def find(self, id_or_name: str) -> tuple[Incident | None, Entry | None]:
         """Return an incident as the log has it, and its entry. Either is ``None`` if it does not exist.

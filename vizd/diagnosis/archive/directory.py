@@ -143,12 +143,10 @@ class Directory:
         return Listing(entries, usage, problems)
 
     def read_entry_to_continue(self, name: str) -> Entry | None:
-        """Return the entry with this name; ``None`` if the name is free. The files of a damaged one are set aside."""
+        """Return the entry with this name; ``None`` if it is missing or damaged. Its files are then set aside."""
         try:
             entry = _read_json(self.path / f"{name}.{_ENTRY}", Entry)
-        except FileNotFoundError:
-            return None
-        except ValueError:
+        except (FileNotFoundError, ValueError):
             # A new entry would replace or delete the parts, which can have events that the log has deleted.
             for suffix in reversed(_SUFFIXES):
                 self.set_aside(f"{name}.{suffix}")

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from twisted.internet.defer import CancelledError
 from twisted.logger import Logger
 
-from vizd.diagnosis.archive.catalog import Entry, Span, new_entry
+from vizd.diagnosis.archive.catalog import Entry, Span, entry_name, new_entry
 from vizd.diagnosis.archive.directory import describe_error
 from vizd.diagnosis.archive.disk import Disk
 from vizd.diagnosis.archive.plan import MAX_EVENTS, LogExtent, is_due, is_final, parts_to_keep, spans_to_write
@@ -47,6 +47,7 @@ class _Pending:
     :ivar failures: the number of saves that have failed in a row.
     :ivar lost_until_ms: before this time, its files have windows that the log has lost.
     :ivar max_reach_ms: limits ``LogExtent.reach_ms``, after one of its files was too large.
+    :ivar open_seen_ms: when this daemon first saw it; ``None`` if it had ended by then.
     """
 
     incident: Incident
@@ -55,6 +56,7 @@ class _Pending:
     failures: int = 0
     lost_until_ms: int = 0
     max_reach_ms: int | None = None
+    open_seen_ms: int | None = None
 
 
 class IncidentSaver:
@@ -105,7 +107,8 @@ class IncidentSaver:
         entry = self._store.catalog.entry_of(incident)
         is_done = entry is not None and entry.is_final and not incident.open
         if not is_done:
-            self._pending[incident.id] = _Pending(incident, entry)
+            open_seen_ms = self._now_ms if incident.open else None
+            self._pending[incident.id] = _Pending(incident, entry, open_seen_ms=open_seen_ms)
 
     def pending_ids(self) -> list[str]:
         """Return the ids of all pending incidents."""
@@ -196,8 +199,11 @@ class IncidentSaver:
 
     def _retry_later(self, pending: _Pending, error: Exception) -> None:
         incident = pending.incident
-        path = getattr(error, "filename", None) or self._disk.directory.path
-        self._disk.report_error(f"the incident {incident.id} can't be saved in {path}: {describe_error(error)}")
+        path = self._disk.directory.path
+        reason = describe_error(error)
+        if isinstance(error, OSError) and error.filename:
+            reason += f" ({error.filename})"
+        self._disk.report_error(f"the incident {incident.id} can't be saved in {path}: {reason}")
         delay_ms = min(_FIRST_RETRY_MS * 2**pending.failures, _MAX_RETRY_MS)
         pending.due_ms = self._now_ms + delay_ms
         pending.failures += 1
@@ -210,7 +216,7 @@ class IncidentSaver:
         pending.due_ms = _AT_ONCE
         incident = self._incidents.get(pending.incident.id) or pending.incident
         log = self._extent_for(pending)
-        entry = pending.entry or await self._store.continue_or_start(new_entry(incident, self._log.epoch, log.now_ms))
+        entry = pending.entry or await self._first_entry(incident, pending.open_seen_ms, log)
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
         too_large: PartTooLarge | None = None
         for part, span in spans_to_write(incident, entry, log, is_stopping=is_stopping).items():
@@ -240,6 +246,20 @@ class IncidentSaver:
         pending.failures = 0
         if entry.is_final:
             del self._pending[incident.id]
+
+    async def _first_entry(self, incident: Incident, open_seen_ms: int | None, log: LogExtent) -> Entry:
+        """Return the entry for an incident that the catalog does not have.
+
+        :raises OSError: its saved entry can't be read, and the save can wait for a repair.
+        """
+        entry = new_entry(incident, self._log.epoch, log.now_ms)
+        try:
+            return await self._store.continue_or_start(entry)
+        except OSError:
+            if open_seen_ms is None or log.now_ms - open_seen_ms < log.reach_ms // 4:
+                raise
+        # The saved entry lacks the rest of the incident. A second one gets that, before the log deletes it.
+        return replace(entry, name=entry_name(incident.id, log.now_ms))
 
     def _shorten_parts(self, pending: _Pending, log: LogExtent, error: PartTooLarge) -> None:
         """Let the next plan halve the files of an incident."""
