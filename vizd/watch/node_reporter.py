@@ -179,7 +179,7 @@ class NodeReporter:
             known = await self._link.describe_node(name)
         except DaemonError as error:
             quote = str(error)[:_MAX_QUOTE_LENGTH]
-            raise NoAnswer(f"is not published, because the daemon says {quote!a}") from None
+            raise NoAnswer(f"is not published, because a call to the daemon has failed: {quote!a}") from None
         if is_simulated(known.incarnation):
             # A simulated node only has the same name. Neither its number nor its process is that of the real one.
             return DescribeNodeResponse(node=node_number(name))

@@ -192,7 +192,7 @@ class Store:
         except (OSError, *SQLITE_ERRORS) as why:
             if is_environment_error(why):
                 problem = f"{self._path} can't be used: {why}; use a writable directory with free space"
-                raise UnusableDirectory(_access_problem(self._directory) or problem) from None
+                raise UnusableDirectory(_access_problem(self._directory, str(why)) or problem) from None
             raise DamagedDatabase(str(why)) from why
 
     def _read_or_create_epoch(self, connection: sqlite3.Connection) -> bytes:
@@ -229,7 +229,7 @@ def _lock_directory(directory: Path) -> int:
         descriptor = os.open(directory / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     except OSError as why:
         problem = f"{directory} can't be used: {why.strerror}; use a writable directory"
-        raise UnusableDirectory(_access_problem(directory) or problem) from None
+        raise UnusableDirectory(_access_problem(directory, str(why.strerror)) or problem) from None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError as why:
@@ -240,7 +240,7 @@ def _lock_directory(directory: Path) -> int:
     return descriptor
 
 
-def _access_problem(directory: Path) -> str | None:
+def _access_problem(directory: Path, reason: str) -> str | None:
     """Return an error that names a file of the log without access; ``None`` if there is none. SQLite names no file."""
     # If the directory itself is not writable, as on a read-only filesystem, its files are not the cause.
     if not os.access(directory, os.W_OK, effective_ids=True):
@@ -248,7 +248,7 @@ def _access_problem(directory: Path) -> str | None:
     for name in ("lock", "log.sqlite3", "log.sqlite3-wal", "log.sqlite3-shm", "log.sqlite3.suspect"):
         path = directory / name
         if os.path.lexists(path) and not os.access(path, os.R_OK | os.W_OK, effective_ids=True):
-            return f"{path} can't be used: the daemon's user has to read and write it; correct its owner or its mode"
+            return f"{path} can't be used: {reason}; let the daemon's user own, read and write this file"
     return None
 
 
