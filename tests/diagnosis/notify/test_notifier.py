@@ -146,6 +146,15 @@ class NotifierTests(SynchronousTestCase):
         self.assertEqual(len(self.kinds_with_record(path)), 1)
         self.assertRegex(self.webhook.posts[-1]["title"], "^ENDED")
 
+    def test_damage_in_the_record_does_not_cost_the_interim_one(self) -> None:
+        path = Path(self.mktemp())
+        path.write_text("damage")
+        self.kill(2)
+        with unreadable(path), self.assertLogs("vizd.notify"):
+            self.assertEqual(self.kinds_with_record(path), ["failure"])
+        self.assertEqual(self.kinds_with_record(path), [])
+        self.assertEqual(Path(f"{path}.damaged-1").read_text(), "damage")
+
     def test_a_damaged_record_is_kept_under_another_name_and_the_recording_goes_on(self) -> None:
         path = Path(self.mktemp())
         path.write_text("damage")

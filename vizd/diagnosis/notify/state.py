@@ -10,7 +10,7 @@ from vizd.diagnosis.notify.pace import Pace
 from vizd.diagnosis.notify.stake import ENDED
 from vizd.diagnosis.notify.state_v1 import OldReceiver, OldState
 
-__all__ = ["Addressee", "State", "decode_state", "join_states"]
+__all__ = ["Addressee", "State", "decode_state", "is_joinable", "join_states"]
 
 _FORMAT = 2
 """The format that is written. ``state_v1`` converts the first one."""
@@ -71,19 +71,23 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
     return state
 
 
+def is_joinable(stored: bytes) -> bool:
+    """Return whether ``join_states`` can read a stored state."""
+    try:
+        msgspec.json.decode(stored, type=State)
+    except (msgspec.DecodeError, UnicodeDecodeError):
+        return False
+    return True
+
+
 def join_states(first: bytes, second: bytes) -> bytes:
     """Return one stored state for two, of which the newer one began without the older one. Either can be empty.
 
     The newer one decides. The older one adds the notices and the open alerts that only it knows.
-
-    :raises ValueError: one of them can't be read.
     """
     if not first or not second:
         return first or second
-    try:
-        states = [msgspec.json.decode(stored, type=State) for stored in (first, second)]
-    except msgspec.DecodeError as error:
-        raise ValueError(str(error)) from None
+    states = [msgspec.json.decode(stored, type=State) for stored in (first, second)]
     older, newer = sorted(states, key=lambda state: state.now_s)
     for notice in older.notices.values():
         has_ended_since = notice.level != ENDED and notice.id in newer.ended

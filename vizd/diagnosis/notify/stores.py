@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
 
-from vizd.diagnosis.notify.state import join_states
+from vizd.diagnosis.notify.state import is_joinable, join_states
 from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
 
@@ -98,7 +98,7 @@ class Store(ABC):
 
     @abstractmethod
     async def load(self) -> bytes:
-        """Return what was saved last; empty if there is nothing. It may raise ``ValueError`` if that is damaged."""
+        """Return what was saved last; empty if there is nothing."""
 
     @abstractmethod
     async def save(self, state: bytes) -> None:
@@ -158,11 +158,15 @@ class FileStore(Store):
         self._paths = (path, path.with_stem(f"{path.stem}-interim"))
         self._reactor = reactor
         self._unread: set[Path] = set()
-        self._is_damaged = False
+        self._damaged: set[Path] = set()
 
     async def load(self) -> bytes:
         self._unread.clear()
-        usual, interim = [await self._read(path) for path in self._paths]
+        contents = {path: await self._read(path) for path in self._paths}
+        if all(contents.values()):
+            # Damage in one of them must not cost the other. A single file is checked by the caller.
+            self._damaged = {path for path, stored in contents.items() if not is_joinable(stored)}
+        usual, interim = [b"" if path in self._damaged else stored for path, stored in contents.items()]
         return join_states(usual, interim)
 
     async def _read(self, path: Path) -> bytes:
@@ -186,7 +190,7 @@ class FileStore(Store):
         return b""
 
     def mark_damaged(self) -> None:
-        self._is_damaged = True
+        self._damaged = set(self._paths) - self._unread
 
     async def save(self, state: bytes) -> None:
         await self._in_thread(lambda: self._replace_files(state))
@@ -205,10 +209,9 @@ class FileStore(Store):
         replaceable = [path for path in self._paths if path not in self._unread]
         if not replaceable:
             raise OSError(f"neither {self._paths[0]} nor its interim file could be read; correct them, and restart")
-        if self._is_damaged:
-            for path in replaceable:
-                set_aside(path, _log)
-            self._is_damaged = False
+        for path in self._damaged:
+            set_aside(path, _log)
+        self._damaged.clear()
         first, *others = replaceable
         _write(first, state)
         for path in others:
