@@ -5,12 +5,17 @@ from contextlib import contextmanager
 from pathlib import Path
 
 
-@contextmanager
-def unreadable(path: Path) -> Iterator[None]:
-    """Put a link to itself in the place of a file. Check at the end that it was not replaced, and restore the file."""
-    content = path.read_bytes()
+def make_unreadable(path: Path) -> None:
+    """Put a link to itself in the place of a file."""
     path.unlink()
     path.symlink_to(path.name)
+
+
+@contextmanager
+def unreadable(path: Path) -> Iterator[None]:
+    """Make a file unreadable. Check at the end that it was not replaced, and restore the file."""
+    content = path.read_bytes()
+    make_unreadable(path)
     yield
     assert path.is_symlink(), f"{path} was replaced or deleted"
     path.unlink()

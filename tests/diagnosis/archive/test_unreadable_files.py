@@ -1,6 +1,8 @@
 """A file of the archive that can't be read is never replaced."""
 
-from tests.support.unreadable import unreadable
+import os
+
+from tests.support.unreadable import make_unreadable, unreadable
 from tests.support.web.archive_case import DAY_MS, ArchiveCase
 from vizd.diagnosis.archive.directory import AVAILABILITY, INTERIM_AVAILABILITY, Directory
 
@@ -10,6 +12,9 @@ class StoppingCase(ArchiveCase):
         stopping = self.archive.stopService()
         self.served.clock.advance(0)
         self.successResultOf(stopping)
+        # The times of the files have to be simulated, too.
+        for path in self.path.glob("*.vizd"):
+            os.utime(path, (self.cluster.now_ms / 1_000,) * 2)
 
 
 class AvailabilityTests(StoppingCase):
@@ -97,6 +102,17 @@ class OpenIncidentTests(StoppingCase):
         self.assertEqual((self.begin.read_bytes(), len(self.listed())), (self.events, 2))
         self.assertIn("came back", self.report(self.incident))
 
+    def test_so_is_an_end_from_before_the_start_of_the_daemon(self) -> None:
+        self.start(DAY_MS, history_ms=180_000)
+        self.stop_in_long_incident()
+        self.cluster.restart(2)
+        self.pass_time(40)
+        with unreadable(self.entry):
+            self.add_daemon()
+            self.pass_time(90)
+        self.start(2 * DAY_MS)
+        self.assertIn("came back", self.report(self.incident))
+
     def test_an_incident_that_has_ended_gets_no_second_entry(self) -> None:
         self.outage(5)
         self.stop()
@@ -122,10 +138,13 @@ class OpenIncidentTests(StoppingCase):
         self.pass_time(3)
         self.assertEqual(self.begin.with_suffix(".vizd.damaged-1").read_bytes(), self.events)
 
-    def test_an_unreadable_part_is_not_replaced(self) -> None:
+    def test_an_unreadable_part_is_kept_under_another_name_and_later_events_are_saved(self) -> None:
         self.start(DAY_MS, history_ms=600_000)
-        self.outage(None)
+        incident = self.outage(None)
         [begin] = self.path.glob("*.begin.vizd")
-        with unreadable(begin):
+        make_unreadable(begin)
+        with self.assertLogs("vizd.archive") as logs:
             self.stop()
-        self.assertIn(begin.name, self.archive.disk.last_error)
+        self.assertIn(begin.name, logs.output[0])
+        self.assertTrue(begin.with_suffix(".vizd.damaged-1").is_symlink())
+        self.assertEqual(self.served.json(incident)["parts"][0]["to_ms"], self.cluster.now_ms)

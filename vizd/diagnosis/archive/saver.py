@@ -47,7 +47,7 @@ class _Pending:
     :ivar failures: the number of saves that have failed in a row.
     :ivar lost_until_ms: before this time, its files have windows that the log has lost.
     :ivar max_reach_ms: limits ``LogExtent.reach_ms``, after one of its files was too large.
-    :ivar open_seen_ms: when this daemon first saw it; ``None`` if it had ended by then.
+    :ivar unreadable_since_ms: when a save first found that its saved entry can't be read.
     """
 
     incident: Incident
@@ -56,7 +56,7 @@ class _Pending:
     failures: int = 0
     lost_until_ms: int = 0
     max_reach_ms: int | None = None
-    open_seen_ms: int | None = None
+    unreadable_since_ms: int | None = None
 
 
 class IncidentSaver:
@@ -107,8 +107,7 @@ class IncidentSaver:
         entry = self._store.catalog.entry_of(incident)
         is_done = entry is not None and entry.is_final and not incident.open
         if not is_done:
-            open_seen_ms = self._now_ms if incident.open else None
-            self._pending[incident.id] = _Pending(incident, entry, open_seen_ms=open_seen_ms)
+            self._pending[incident.id] = _Pending(incident, entry)
 
     def pending_ids(self) -> list[str]:
         """Return the ids of all pending incidents."""
@@ -216,7 +215,7 @@ class IncidentSaver:
         pending.due_ms = _AT_ONCE
         incident = self._incidents.get(pending.incident.id) or pending.incident
         log = self._extent_for(pending)
-        entry = pending.entry or await self._first_entry(incident, pending.open_seen_ms, log)
+        entry = pending.entry or await self._first_entry(pending, incident, log)
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
         too_large: PartTooLarge | None = None
         for part, span in spans_to_write(incident, entry, log, is_stopping=is_stopping).items():
@@ -247,7 +246,7 @@ class IncidentSaver:
         if entry.is_final:
             del self._pending[incident.id]
 
-    async def _first_entry(self, incident: Incident, open_seen_ms: int | None, log: LogExtent) -> Entry:
+    async def _first_entry(self, pending: _Pending, incident: Incident, log: LogExtent) -> Entry:
         """Return the entry for an incident that the catalog does not have.
 
         :raises OSError: its saved entry can't be read, and the save can wait for a repair.
@@ -256,10 +255,18 @@ class IncidentSaver:
         try:
             return await self._store.continue_or_start(entry)
         except OSError:
-            if open_seen_ms is None or log.now_ms - open_seen_ms < log.reach_ms // 4:
+            pending.unreadable_since_ms = pending.unreadable_since_ms or log.now_ms
+            can_wait = log.now_ms - pending.unreadable_since_ms < log.reach_ms // 4
+            if can_wait or not self._lacks_end(entry.name, incident):
                 raise
-        # The saved entry lacks the rest of the incident. A second one gets that, before the log deletes it.
+        # A second entry gets the rest of the incident, before the log deletes it.
         return replace(entry, name=entry_name(incident.id, log.now_ms))
+
+    def _lacks_end(self, name: str, incident: Incident) -> bool:
+        """Return whether the files with this name were last written while the incident was open."""
+        usage = self._store.catalog.usage.get(name)
+        closed_ms = incident.last_ms(margin_ms=0)
+        return usage is not None and (closed_ms is None or usage.saved_ms < closed_ms)
 
     def _shorten_parts(self, pending: _Pending, log: LogExtent, error: PartTooLarge) -> None:
         """Let the next plan halve the files of an incident."""

@@ -162,7 +162,13 @@ class IncidentStore:
     def _check_nothing_is_lost(self, previous: Path, from_ms: int, to_ms: int | None) -> None:
         """Check that the new file has all windows that the previous one has of its time. This blocks."""
         new_path = self._disk.directory.writer.temporary_path
-        missing = self._read_window_starts(previous) - self._read_window_starts(new_path)
+        try:
+            previous_starts = self._read_window_starts(previous)
+        except OSError:
+            # It may have more than the new file. To wait for its repair would lose the later events instead.
+            self._disk.directory.set_aside(previous.name)
+            return
+        missing = previous_starts - self._read_window_starts(new_path)
         lost = [start_ms for start_ms in missing if from_ms <= start_ms and (to_ms is None or start_ms < to_ms)]
         if lost:
             raise LostWindows(until_ms=max(lost) + 1)
