@@ -99,7 +99,9 @@ class OpenIncidentTests(StoppingCase):
             self.cluster.restart(2)
             self.pass_time(130)
         self.start(DAY_MS)
-        self.assertEqual((self.begin.read_bytes(), len(self.listed())), (self.events, 2))
+        self.assertEqual((self.begin.read_bytes(), len(self.listed())), (self.events, 1))
+        first_name = self.entry.name.removesuffix(".entry.json.gz")
+        self.assertEqual(self.served.get(f"/api/incidents/{first_name}/file?part=begin").body, self.events)
         self.assertIn("came back", self.report(self.incident))
 
     def test_so_is_an_end_from_before_the_start_of_the_daemon(self) -> None:
@@ -121,7 +123,7 @@ class OpenIncidentTests(StoppingCase):
             self.add_daemon()
             self.pass_time(130)
         self.start(DAY_MS)
-        self.assertEqual(len(self.listed()), 1)
+        self.assertEqual(len(self.archive.catalog.entries), 1)
 
     def test_the_parts_of_a_damaged_entry_are_kept_and_saving_goes_on(self) -> None:
         self.stop_in_long_incident()

@@ -162,15 +162,19 @@ class Catalog:
     def between(self, from_ms: int | None, to_ms: int | None) -> list[tuple[Incident, Entry]]:
         """Return the incidents of a time range that the log does not have, each with its entry; the newest first.
 
-        If a newer incident has the same id, the older one is returned with the name of its entry as its id.
+        If a newer incident has the same id, the older one is returned with the name of its entry as its id. An
+        incident with two entries is returned once, with the newer one.
         """
         found = []
-        newer_ids = set()
+        newer_by_id: dict[str, Entry] = {}
         for entry in sorted(self.entries.values(), key=lambda entry: -entry.first_ms):
             incident = entry.archived_incident()
             live = self._live.get(incident.id)
-            is_id_taken = live is not None or incident.id in newer_ids
-            newer_ids.add(incident.id)
+            newer = newer_by_id.get(incident.id)
+            if newer is not None and newer.epoch == entry.epoch and entry.is_of(newer.incident):
+                continue
+            is_id_taken = live is not None or newer is not None
+            newer_by_id[incident.id] = entry
             is_in_log = live is not None and entry.is_of(live)
             if is_in_log or incident.part_of or not incident.overlaps(from_ms, to_ms):
                 continue
