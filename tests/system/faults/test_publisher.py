@@ -6,6 +6,7 @@ from tests.support.processes.bad_network import FaultCase, numbered
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.tcp_proxy import Proxy
 from vizd.client.publisher import Publisher
+from vizd.ingest.publish_call import SLOW_LINK_IN_FLIGHT
 
 PART = 500
 PARTS = 6
@@ -84,12 +85,15 @@ class PublisherTests(FaultCase):
         publisher = Publisher(f"127.0.0.1:{proxy.port}", 7, "behind")
         self.addCleanup(publisher.close, 1)
         publisher.start()
-        publisher.emit_all(numbered(0, PART))
+        # Without an ack, a publisher sends only as many events as it was advised.
+        unacked_count = SLOW_LINK_IN_FLIGHT
+        acked_count = (PARTS + 1) * PART - unacked_count
+        publisher.emit_all(numbered(0, acked_count))
         self.assertTrue(publisher.flush(TIMEOUT_S))
         proxy.stall(proxy.down)
-        publisher.emit_all(numbered(PART, PARTS * PART))
+        publisher.emit_all(numbered(acked_count, unacked_count))
         self.daemon.wait_for_stats(lambda stats: stats["total_events_received"] == (PARTS + 1) * PART)
-        self.assertEqual(publisher.stats.events.acked, PART)
+        self.assertEqual(publisher.stats.events.acked, acked_count)
         proxy.reset()
         proxy.heal()
         publisher.emit_all(numbered((PARTS + 1) * PART, PART))
