@@ -126,6 +126,8 @@ class EventTests(DeadNodeCase):
         self.assertEqual({row.shard for row in table.loaded_rows()}, {"5"})
         page.press(Keys.ESCAPE, Keys.ESCAPE)
         page.shown(".step button").click()
+        # The effects of that time appear above the steps, and would move the button away during the click.
+        self.wait_for_past_death(page)
         page.shown(".step .more").click()
         self.assertEqual(({row.node for row in table.loaded_rows()}, page.mode), ({"node 3"}, "past"))
 
