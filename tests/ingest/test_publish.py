@@ -63,10 +63,13 @@ class Greeting(ServerTests):
                 node.ended(), (StatusCode.INVALID_ARGUMENT, "the first message of a stream must be a Hello")
             )
 
-    def test_a_stream_that_is_closed_without_a_hello_gets_the_same_error(self) -> None:
+    def test_a_stream_that_is_closed_without_a_hello_gets_the_same_error_and_is_no_warning(self) -> None:
         node = self.node()
-        node.no_more()
-        self.assertEqual(node.ended(), (StatusCode.INVALID_ARGUMENT, "the first message of a stream must be a Hello"))
+        with logged() as lines:
+            node.no_more()
+            status = node.ended()
+        self.assertEqual(status, (StatusCode.INVALID_ARGUMENT, "the first message of a stream must be a Hello"))
+        self.assertEqual([text for level, text in lines if level is LogLevel.warn], [])
 
     def test_a_stream_without_a_hello_is_ended_after_the_timeout(self) -> None:
         self.patch(publish, "HELLO_TIMEOUT_S", 0.2)

@@ -75,6 +75,10 @@ _WATCHER_GONE = _Ending(INTERRUPTED, "the watcher has stopped, or its connection
 _DAEMON_FAILED = _Ending(INTERRUPTED, "an internal error of the daemon")
 
 
+class _EndedWithoutMessage(CallError):
+    """A call has ended before its first message. So does each one that a node has given up while the daemon hung."""
+
+
 class _OpenStreams:
     """The calls whose Hello was accepted, and the check whether their nodes are silent.
 
@@ -201,7 +205,7 @@ class PublishCalls:
             raise
         except CallError as error:
             # A watcher that waits asks again every few seconds, and logs its wait itself.
-            if call.stream is None and not isinstance(error, WatcherHasToWait):
+            if call.stream is None and not isinstance(error, WatcherHasToWait | _EndedWithoutMessage):
                 _logger.warn("refused a node at {peer}: {why}", peer=call.peer, why=str(error))
             ending = _Ending.by_daemon(error)
             await self._abort(call, error)
@@ -285,11 +289,13 @@ class PublishCalls:
             raw = await asyncio.wait_for(call.context.read(), HELLO_TIMEOUT_S)
         except TimeoutError:
             raise CallError("INVALID_ARGUMENT", f"received no Hello within {HELLO_TIMEOUT_S:g} s") from None
-        if raw is not grpc.aio.EOF:
-            request = parse_request(PublishRequest, raw)
-            if request.WhichOneof("message") == "hello":
-                return request.hello
-        raise CallError("INVALID_ARGUMENT", "the first message of a stream must be a Hello")
+        rule = "the first message of a stream must be a Hello"
+        if raw is grpc.aio.EOF:
+            raise _EndedWithoutMessage("INVALID_ARGUMENT", rule)
+        request = parse_request(PublishRequest, raw)
+        if request.WhichOneof("message") != "hello":
+            raise CallError("INVALID_ARGUMENT", rule)
+        return request.hello
 
     async def _read_messages(self, call: PublishCall, stream: Stream) -> None:
         """Process messages until the node closes the stream, or its watcher reports that it has ended."""
