@@ -12,7 +12,7 @@ from tests.support.log_lines import logged
 from vizd import __version__
 from vizd.eventlog.marks import PublisherId
 from vizd.events.watchers import STAND_IN, WATCHER
-from vizd.ingest import publish
+from vizd.ingest import publish, publish_call
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
 BAD = VizEvent(compaction={"level": 256, "start": {}})
@@ -47,6 +47,14 @@ class Greeting(ServerTests):
                 self.assertEqual(refused.ended()[0], StatusCode.ALREADY_EXISTS)
         [warning] = [text for level, text in lines if level is LogLevel.warn]
         self.assertIn("node 2 is connected as 'db-2'", warning)
+
+    def test_only_the_streams_of_a_watcher_get_acks_without_events(self) -> None:
+        self.patch(publish_call, "WATCHER_ACK_S", 0.02)
+        node = self.connected(node=1, node_name="db-1")
+        for number, prefix in ((2, WATCHER), (3, STAND_IN)):
+            stream = self.connected(node=number, node_name=f"db-{number}", incarnation=prefix | 1)
+            self.assertEqual([stream.ack().stored_through for _ in range(2)], [0, 0])
+        self.assertFalse(node.has_answer)
 
     def test_a_connect_is_marked_before_the_events_of_the_node(self) -> None:
         node = self.connected(next_seq=4)

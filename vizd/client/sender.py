@@ -30,11 +30,11 @@ _PONG_TIMEOUT_MS = 10_000
 would cut a link of 64 kbit/s during a backlog."""
 
 
-def _keepalive_options() -> list[ChannelOption]:
+def _keepalive_options(pong_timeout_ms: int) -> list[ChannelOption]:
     """Return the options with which gRPC notices a daemon that hangs, or whose host is gone."""
     return [
         ("grpc.keepalive_time_ms", _PING_AFTER_MS),
-        ("grpc.http2.ping_timeout_ms", _PONG_TIMEOUT_MS),
+        ("grpc.http2.ping_timeout_ms", pong_timeout_ms),
         # In spite of its name, this limits only the wait for an acknowledgement of TCP.
         ("grpc.keepalive_timeout_ms", 5_000),
         ("grpc.http2.max_pings_without_data", 0),
@@ -74,6 +74,8 @@ class Sender:
         self._closing = False
         self.is_reading_token = False
         """Whether the event loop is in the program's token function. Any thread may read it."""
+        self.pong_timeout_ms = _PONG_TIMEOUT_MS
+        """A change applies from the next stream on."""
 
         # For ``stats``. Only the event loop changes these.
         self._connected = False
@@ -103,6 +105,11 @@ class Sender:
     def connected(self) -> bool:
         """Whether the current stream has received a ``Welcome``."""
         return self._connected
+
+    @property
+    def accepted_stream(self) -> PublishStream | None:
+        """The current stream, if it has received a ``Welcome``. Its methods are for the event loop."""
+        return self._stream if self._connected else None
 
     async def wait_unless_stopped(self, waiting: Coroutine[Any, Any, None], timeout_s: float | None = None) -> bool:
         """Wait for ``waiting``. Return false if ``run`` ends, or the time is over, before it is done."""
@@ -189,7 +196,7 @@ class Sender:
         hello.next_seq = hello.acked_through + 1
         metadata = self._metadata()
         settings = self._settings
-        options = [*channel_options(settings.tls_name, settings.proxy), *_keepalive_options()]
+        options = [*channel_options(settings.tls_name, settings.proxy), *_keepalive_options(self.pong_timeout_ms)]
         # Each attempt has a new channel, because an old one has its own backoff.
         async with open_async_channel(settings.target, settings.credentials, options) as channel:
             self._stream = PublishStream(

@@ -82,7 +82,11 @@ def _ended_by_daemon() -> StreamEnded:
 
 
 class PublishStream:
-    """One call of ``Publish``."""
+    """One call of ``Publish``.
+
+    :ivar daemon_version: that of the ``Welcome``; empty before it.
+    :ivar ack_count: the number of acks that were received.
+    """
 
     def __init__(
         self,
@@ -102,6 +106,8 @@ class PublishStream:
         :param cleared: is awaited before each batch, and before each heartbeat of an idle stream. It can keep the
             stream silent.
         """
+        self.daemon_version = ""
+        self.ack_count = 0
         self._outbox = outbox
         self._timing = timing
         self._now_ms = now_ms
@@ -109,6 +115,7 @@ class PublishStream:
         self._rejections = _Rejections(log)
         self._windows = WindowClock()
         self._closing = False
+        self._abandoned = asyncio.Event()
         publish = channel.stream_stream(
             PUBLISH_METHOD,
             request_serializer=None,  # Messages are already encoded.
@@ -127,6 +134,10 @@ class PublishStream:
         self._closing = True
         self._outbox.wake.set()
         self._clearance.end_wait()
+
+    def abandon(self) -> None:
+        """Give up an accepted stream whose daemon is silent, so that ``run`` raises ``StreamEnded``."""
+        self._abandoned.set()
 
     async def run(self, hello: Hello, on_welcome: Callable[[Welcome], object]) -> None:
         """Publish until ``close`` is called.
@@ -155,8 +166,10 @@ class PublishStream:
             asyncio.create_task(self._read_acks(hello.node_name)),
             asyncio.create_task(self._write_batches(welcome.max_message_bytes)),
         ]
+        abandoning = asyncio.create_task(self._fail_when_abandoned())
+        all_tasks = [*tasks, abandoning]
         try:
-            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            done, _ = await asyncio.wait(all_tasks, return_when=asyncio.FIRST_COMPLETED)
             for task in done:
                 task.result()  # Raises its error, if it has one.
             if not self._closing:
@@ -165,9 +178,13 @@ class PublishStream:
             # The acks continue until the daemon ends its side. The caller of ``close`` limits this time.
             await asyncio.wait(tasks)
         finally:
-            for task in tasks:
+            for task in all_tasks:
                 task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await asyncio.gather(*all_tasks, return_exceptions=True)
+
+    async def _fail_when_abandoned(self) -> None:
+        await self._abandoned.wait()
+        raise StreamEnded(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer on this connection")
 
     async def _end_writing(self, hello: Hello) -> None:
         # The end of a watcher's stream says nothing about the watched node, unless this message precedes it.
@@ -195,6 +212,7 @@ class PublishStream:
         return response.welcome, loop.time() - sent_s
 
     def _process_welcome(self, welcome: Welcome, round_trip_s: float) -> None:
+        self.daemon_version = welcome.daemon_version
         try:
             self._outbox.process_welcome(welcome)
         except ValueError as error:
@@ -211,6 +229,7 @@ class PublishStream:
             if response.WhichOneof("message") != "ack":
                 continue
             ack = response.ack
+            self.ack_count += 1
             self._windows.synchronize(ack.window_left_ms, loop.time())
             if ack.rejected_count:
                 self._rejections.add(ack, node_name)

@@ -26,6 +26,8 @@ SLOW_LINK_IN_FLIGHT = 1_200
 need about 4 s. With exactly two ``PIECE_EVENTS``, nodes in a flood settled into unequal shares."""
 _LINK_PERIOD_S = 2.0
 """A link is measured over this time. It exceeds a round trip, so the advice also grows on a link with a long delay."""
+WATCHER_ACK_S = 3.0
+"""The longest time between two acks on a stream of a watcher. It notices by their absence that the daemon hangs."""
 MAX_REJECTED_LISTED = 16
 """The rejected events that an ack describes. A few examples show what is wrong; the others are only counted."""
 _MAX_UINT32 = 2**32 - 1
@@ -108,6 +110,8 @@ class PublishCall:
         self._advised_in_flight = 0
         """How many events the last answer has advised the node to send beyond the acked ones; 0: no advice."""
         self._last_acked = _Progress(stored_through=0, received_through=0)
+        self._answered_at_s = 0.0
+        """When the last answer was sent, by the clock of the event loop."""
         self._sending_ack = asyncio.Lock()
         self._rejected: list[Rejected] = []
         self._rejected_count = 0
@@ -144,6 +148,7 @@ class PublishCall:
     async def send_welcome(self, known: KnownPublisher) -> None:
         """Answer the Hello."""
         self._last_acked = _Progress(known.stored_through, known.received_through)
+        self._answered_at_s = asyncio.get_running_loop().time()
         welcome = Welcome(
             stored_through=known.stored_through,
             max_in_flight=MAX_IN_FLIGHT,
@@ -172,17 +177,28 @@ class PublishCall:
             backed_up=self._turns.is_backed_up(self.usage) and not known.publisher.is_of_watcher,
         )
         self._last_acked = progress
+        self._answered_at_s = asyncio.get_running_loop().time()
         self._rejected = []
         self._rejected_count = 0
         await self.context.write(PublishResponse(ack=ack))
 
     async def send_acks(self, known: KnownPublisher) -> None:
-        """Call ``send_ack`` whenever ``ack_needed`` is set, until the task is cancelled."""
+        """Call ``send_ack`` whenever an ack is due, until the task is cancelled."""
+        is_of_watcher = known.publisher.is_of_watcher
+        loop = asyncio.get_running_loop()
         while True:
-            await self.ack_needed.wait()
+            if is_of_watcher:
+                repeat_at_s = self._answered_at_s + WATCHER_ACK_S
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout_at(repeat_at_s):
+                        await self.ack_needed.wait()
+                has_to_repeat = loop.time() >= repeat_at_s
+            else:
+                await self.ack_needed.wait()
+                has_to_repeat = False
             self.ack_needed.clear()
             async with self._sending_ack:
-                await self.send_ack(known)
+                await self.send_ack(known, even_if_unchanged=has_to_repeat)
 
     async def stop_acks(self, task: asyncio.Task[None], timeout_s: float) -> None:
         """Cancel the task of ``send_acks`` between two acks, or after the timeout.

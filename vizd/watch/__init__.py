@@ -10,6 +10,7 @@ The events of a node go to a *stand-in*: a stream to the daemon that has the nod
 - ``probe`` sends the questions, ``port_loop`` sets their pace, and ``answers`` parses what comes back.
 - ``changes`` and ``request_counter`` turn the answers into events. ``node_number`` gives each node its number in them.
 - ``node_reporter`` publishes the events, on streams that ``daemon_link`` opens.
+- ``hang_check`` notices that the daemon of these streams hangs.
 - ``trouble`` reports an address that can't be watched.
 
 ``docs/reference/watching.md`` describes the watcher for users.

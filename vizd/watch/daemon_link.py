@@ -11,6 +11,7 @@ from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import at_once
 from vizd.client.thread import PublisherThread
+from vizd.watch.hang_check import HangCheck, WatcherPublisher
 from vizd.watch.node_number import node_number
 from vizd.wire.vizd_pb2 import DescribeNodeResponse
 
@@ -29,6 +30,7 @@ class DaemonLink:
     """Opens streams to one daemon, and asks it about nodes.
 
     :ivar target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
+    :ivar hang_check: has all streams of this link. The owner of the link runs it.
     """
 
     def __init__(
@@ -51,6 +53,8 @@ class DaemonLink:
         self._credentials = credentials
         self._tls_name = tls_name
         self._describing = asyncio.Semaphore(_MAX_DESCRIBING)
+        # Any answer will do, so the question is about a name that no node has.
+        self.hang_check = HangCheck(target, lambda: self.describe_node(""))
 
     async def open_stream(
         self, node: int, name: str, incarnation: int, wait_to_send: Callable[[], Awaitable[object]] = at_once
@@ -60,7 +64,7 @@ class DaemonLink:
         :param wait_to_send: is awaited before each message, so it can keep the stream silent.
         :raises ValueError: ``target`` is a URL.
         """
-        publisher = Publisher(
+        publisher = WatcherPublisher(
             self.target,
             node,
             name,
@@ -74,6 +78,7 @@ class DaemonLink:
             cleared=wait_to_send,
             log=_stream_log,
         )
+        self.hang_check.add(publisher)
         # This coroutine runs in the publisher's thread, where ``start`` must not be called.
         await asyncio.to_thread(publisher.start)
         return publisher

@@ -86,7 +86,8 @@ class Watcher:
 
     async def _run(self) -> None:
         roster = Roster()
-        await asyncio.gather(*(self._watch_entry(entry, roster) for entry in self._entries))
+        watches = [self._watch_entry(entry, roster) for entry in self._entries]
+        await asyncio.gather(*watches, self._link.hang_check.run())
 
     async def _watch_entry(self, entry: NodeAddress, roster: Roster) -> None:
         """Open the stream of an entry, and keep resolving its host until the task is cancelled."""
