@@ -5,6 +5,7 @@ import http.client
 import json
 import re
 import signal
+import socket
 import ssl
 import time
 from functools import partial
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import grpc
+from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 
 from tests.support.certificates import Authority
@@ -22,7 +24,6 @@ from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, hear, h
 from tests.support.processes.reverse_proxies import GUIDE, Balancer
 from tests.support.processes.shared_case import SharedCase
 from tests.support.tcp_proxy import Proxy
-from vizd.client import sender
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
@@ -551,19 +552,20 @@ class BalancedTests(SharedCase):
             daemon.wait_for_stats(lambda stats: stats["total_events_received"] >= 150)
             self.assertEqual(self.stored(daemon), list(range(150)))
 
-    def test_the_load_balancer_moves_a_node_from_a_frozen_daemon(self) -> None:
-        self.patch(sender, "_PONG_TIMEOUT_MS", 3_600_000)  # The node does not leave by itself.
-        client = Client(f"127.0.0.1:{self.balancer.grpc_port}", 1, "one")
-        self.addCleanup(client.close, 0)
-        client.start()
-        client.emit_all(numbered(0, 1))
-        self.assertTrue(client.flush(TIMEOUT_S))
-        other, own = sorted(self.daemons, key=lambda each: each.get("/api/stats")[1]["connected_publishers"])
-        own.process.send_signal(signal.SIGSTOP)
-        client.emit_all(numbered(1, 1))
-        # This wait ends before HAProxy's timeout for an idle connection would.
-        self.assertTrue(client.flush(45))
-        other.wait_for_stats(lambda stats: stats["total_events_received"] == 2)
+    def test_new_connections_of_nodes_avoid_a_frozen_daemon(self) -> None:
+        with connect(self.url, open_timeout=TIMEOUT_S) as ws:
+            self.assertEqual(hear(ws)["type"], "connected")
+            (frozen,) = (each for each in self.daemons if each.get("/api/stats")[1]["connected_clients"])
+            frozen.process.send_signal(signal.SIGSTOP)
+            # The load balancer closes the dashboard when it has noticed the freeze.
+            with self.assertRaises(ConnectionClosed):
+                while True:
+                    ws.recv(TIMEOUT_S)
+        # They stay open, so the rule of the fewest connections would choose the frozen daemon for the second one.
+        for _ in range(3):
+            connection = socket.create_connection(("127.0.0.1", self.balancer.grpc_port), TIMEOUT_S)
+            self.addCleanup(connection.close)
+            self.assertTrue(connection.recv(1), "gRPC sends its settings first")
 
     def test_a_dashboard_stays_connected_while_the_daemons_pause_briefly(self) -> None:
         with connect(self.url, open_timeout=TIMEOUT_S) as ws:

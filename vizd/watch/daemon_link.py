@@ -53,7 +53,7 @@ class DaemonLink:
         self._credentials = credentials
         self._tls_name = tls_name
         self._describing = asyncio.Semaphore(_MAX_DESCRIBING)
-        # Any answer will do, so the question is about a name that no node has.
+        # Only the success of the call counts, so it asks about a name that no node has.
         self.hang_check = HangCheck(target, lambda: self.describe_node(""))
 
     async def open_stream(

@@ -23,7 +23,7 @@ _CHECK_S = 2.0
 _HUNG_AFTER_CHECKS = 5
 """A stream hangs after so many checks without an ack. Unlike a time, this count excludes a pause of the watcher."""
 _PONG_TIMEOUT_MS = 62_000
-"""With the wait before the ping, gRPC ends a silent connection after 70 s, even if no other daemon answers."""
+"""With the wait before the ping, gRPC ends a silent connection within 70 s, even if no other daemon answers."""
 _REPEATS_ACKS_FROM = (1, 5, 6)
 """An older daemon sends nothing on a stream without events, so its silence is no sign of a hang."""
 
@@ -62,7 +62,7 @@ class HangCheck:
     def __init__(self, target: str, ask_daemon: Callable[[], Awaitable[object]]) -> None:
         """
         :param target: the daemon's gRPC port, for the log output.
-        :param ask_daemon: calls that port on a new connection, and raises ``DaemonError`` after a timeout.
+        :param ask_daemon: calls that port on a new connection, and raises ``DaemonError`` if that fails or times out.
         """
         self._target = target
         self._ask_daemon = ask_daemon
