@@ -153,18 +153,22 @@ class IncidentStore:
             await flush()
             path = directory.part_path(entry.name, part)
             if part in entry.parts:
-                await self._disk.run(partial(self._check_nothing_is_lost, path, from_ms, to_ms))
+                await self._disk.run(partial(self._protect_previous_file, path, from_ms, to_ms))
             await self._disk.run(partial(directory.writer.commit, path))
         finally:
             # Not awaited, so that a save that is cancelled ends at once. The thread runs its jobs in order.
             self._disk.run(directory.writer.discard)
 
-    def _check_nothing_is_lost(self, previous: Path, from_ms: int, to_ms: int | None) -> None:
-        """Check that the new file has all windows that the previous one has of its time. This blocks."""
+    def _protect_previous_file(self, previous: Path, from_ms: int, to_ms: int | None) -> None:
+        """Keep the new file from destroying windows of the previous one, which is renamed if unreadable. This blocks.
+
+        :raises LostWindows: the new file lacks windows that the previous one has of its time.
+        """
         new_path = self._disk.directory.writer.temporary_path
         try:
             previous_starts = self._read_window_starts(previous)
-        except OSError:
+        except OSError as error:
+            _logger.warn("{path} can't be read: {reason}", path=str(previous), reason=error.strerror)
             # It may have more than the new file. To wait for its repair would lose the later events instead.
             self._disk.directory.set_aside(previous.name)
             return
