@@ -185,17 +185,16 @@ class PublishCall:
     async def send_acks(self, known: KnownPublisher) -> None:
         """Call ``send_ack`` whenever an ack is due, until the task is cancelled."""
         is_of_watcher = known.publisher.is_of_watcher
-        loop = asyncio.get_running_loop()
         while True:
+            has_to_repeat = False
             if is_of_watcher:
-                repeat_at_s = self._answered_at_s + WATCHER_ACK_S
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout_at(repeat_at_s):
+                try:
+                    async with asyncio.timeout_at(self._answered_at_s + WATCHER_ACK_S):
                         await self.ack_needed.wait()
-                has_to_repeat = loop.time() >= repeat_at_s
+                except TimeoutError:
+                    has_to_repeat = True
             else:
                 await self.ack_needed.wait()
-                has_to_repeat = False
             self.ack_needed.clear()
             async with self._sending_ack:
                 await self.send_ack(known, even_if_unchanged=has_to_repeat)
