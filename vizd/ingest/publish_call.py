@@ -186,18 +186,22 @@ class PublishCall:
         """Call ``send_ack`` whenever an ack is due, until the task is cancelled."""
         is_of_watcher = known.publisher.is_of_watcher
         while True:
-            has_to_repeat = False
-            if is_of_watcher:
-                try:
-                    async with asyncio.timeout_at(self._answered_at_s + WATCHER_ACK_S):
-                        await self.ack_needed.wait()
-                except TimeoutError:
-                    has_to_repeat = True
-            else:
-                await self.ack_needed.wait()
+            has_to_repeat = await self._wait_until_ack_is_due(is_of_watcher=is_of_watcher)
             self.ack_needed.clear()
             async with self._sending_ack:
                 await self.send_ack(known, even_if_unchanged=has_to_repeat)
+
+    async def _wait_until_ack_is_due(self, *, is_of_watcher: bool) -> bool:
+        """Wait for ``ack_needed``, or until a watcher needs an ack in any case. Return true for the latter."""
+        if not is_of_watcher:
+            await self.ack_needed.wait()
+            return False
+        try:
+            async with asyncio.timeout_at(self._answered_at_s + WATCHER_ACK_S):
+                await self.ack_needed.wait()
+        except TimeoutError:
+            return True
+        return False
 
     async def stop_acks(self, task: asyncio.Task[None], timeout_s: float) -> None:
         """Cancel the task of ``send_acks`` between two acks, or after the timeout.
