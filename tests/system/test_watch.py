@@ -15,12 +15,11 @@ from tests.support.processes.daemon import Daemon
 from tests.support.processes.shared_case import SharedCase
 from tests.support.processes.vizctl import RunningCommand
 from tests.support.watch.answers import events, open_findings, open_troubles, statuses, wait_for_stream
-from tests.support.watch.server import NodeServer, metrics_text
+from tests.support.watch.server import VIEW, NodeServer, metrics_text
 from vizd.client.connected_nodes import DESCRIBE_METHOD
 from vizd.watch.node_number import node_number
 from vizd.wire.vizd_pb2 import DescribeNodeRequest, DescribeNodeResponse, RaftEvt, VizEvent
 
-VIEW = "/norikv.v1.Meta/WatchCluster"
 DB_1 = node_number("db-1")
 
 

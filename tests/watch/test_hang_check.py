@@ -1,22 +1,18 @@
 """A watcher whose daemon is frozen. The times of its checks are shortened."""
 
-import logging
 import signal
-from logging.handlers import BufferingHandler
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 from tests.support.watch.answers import events, wait_for_stream
-from tests.support.watch.server import NodeServer
+from tests.support.watch.server import VIEW, NodeServer
 from vizd import __version__
 from vizd.client import sender
 from vizd.ingest.publish_call import WATCHER_ACK_S
 from vizd.watch import hang_check
 from vizd.watch.watcher import Watcher
-
-VIEW = "/norikv.v1.Meta/WatchCluster"
 
 
 class FrozenDaemonTests(SynchronousTestCase):
@@ -24,10 +20,6 @@ class FrozenDaemonTests(SynchronousTestCase):
         # With these times, the publisher of a node would leave the daemon before the watcher warns.
         self.patch(sender, "_PING_AFTER_MS", 500)
         self.patch(sender, "_PONG_TIMEOUT_MS", 500)
-        self.log = BufferingHandler(capacity=1_000)
-        logger = logging.getLogger("vizd.watch")
-        logger.addHandler(self.log)
-        self.addCleanup(logger.removeHandler, self.log)
         self.node = NodeServer("db-1", {0: True}).start()
         self.addCleanup(self.node.stop)
         self.daemon = self.start_daemon()
@@ -44,10 +36,11 @@ class FrozenDaemonTests(SynchronousTestCase):
         return daemon
 
     def freeze_until_noticed(self) -> None:
-        self.daemon.process.send_signal(signal.SIGSTOP)
-        shortened = self.patch(hang_check, "_CHECK_S", 0.1)
         warning = f"waiting for the daemon at 127.0.0.1:{self.proxy.port} (no answer for"
-        self.daemon.wait_until(lambda: any(warning in record.getMessage() for record in self.log.buffer))
+        with self.assertLogs("vizd.watch") as logs:
+            self.daemon.process.send_signal(signal.SIGSTOP)
+            shortened = self.patch(hang_check, "_CHECK_S", 0.1)
+            self.daemon.wait_until(lambda: any(warning in line for line in logs.output))
         shortened.restore()
 
     def test_what_is_observed_during_the_freeze_arrives_after_it(self) -> None:

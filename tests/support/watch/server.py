@@ -15,7 +15,10 @@ import grpc
 from tests.support.ports import reserved_port
 from vizd.watch.address import NodeAddress
 
-__all__ = ["NodeServer", "encode_view", "metrics_text"]
+__all__ = ["VIEW", "NodeServer", "encode_view", "metrics_text"]
+
+VIEW = "/norikv.v1.Meta/WatchCluster"
+"""The gRPC method that answers with the view of a node."""
 
 
 def _varint(value: int) -> bytes:
@@ -187,5 +190,5 @@ class _AnyMethod(grpc.GenericRpcHandler):
 
     def service(self, details: Any) -> Any:
         self._node.asked[details.method] += 1
-        is_known = details.method == "/norikv.v1.Meta/WatchCluster"
+        is_known = details.method == VIEW
         return grpc.unary_stream_rpc_method_handler(self._node.watch_cluster) if is_known else None
