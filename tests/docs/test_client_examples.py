@@ -1,6 +1,5 @@
 """Each program in ``examples/python`` and ``docs/howto/python.md`` runs against a real daemon."""
 
-import atexit
 import functools
 import io
 import os
@@ -29,46 +28,8 @@ BLOCKS = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
 PROGRAMS = {path.name: path.read_text() for path in (ROOT / "examples/python").glob("*.py")}
 
 
-@functools.cache
-def daemon() -> Daemon:
-    """Return the daemon that all examples share."""
-    started = Daemon()
-    atexit.register(started.kill)
-    return started
-
-
-@functools.cache
-def node() -> Publisher:
-    """Return a node of the shared daemon. The examples use other node numbers."""
-    publisher = daemon().publisher(10, "node-10")
-    atexit.register(publisher.close)
-    return publisher
-
-
-def publish(*events: VizEvent) -> None:
-    node().send(events)
-    node().wait_stored()
-
-
-def answer_of(path: str) -> Any:
-    """Return the body of an answer of the shared daemon."""
-    _, body = daemon().get(path)
-    return body
-
-
-def client_count() -> int:
-    return int(answer_of("/api/stats")["connected_clients"])
-
-
 def elected(shard: int, leader: int) -> VizEvent:
     return VizEvent(raft=RaftEvt(shard=shard, term=1, leader_elected=RaftEvt.LeaderElected(node=leader)))
-
-
-def program(name: str) -> str:
-    """Return a program with the ports of the shared daemon."""
-    text = PROGRAMS[name]
-    text = text.replace("127.0.0.1:9090", f"127.0.0.1:{daemon().http_port}")
-    return text.replace("127.0.0.1:9091", f"127.0.0.1:{daemon().grpc_port}")
 
 
 class Output:
@@ -92,18 +53,50 @@ class Examples(SynchronousTestCase):
         self.directory = Path(self.mktemp())
         self.directory.mkdir()
 
+    @functools.cached_property
+    def daemon(self) -> Daemon:
+        """The daemon of this test. A shared one would add the nodes that earlier tests have ended to an incident."""
+        started = Daemon()
+        self.addCleanup(started.kill)
+        return started
+
+    @functools.cached_property
+    def node(self) -> Publisher:
+        """A node of the daemon. The examples use other node numbers."""
+        publisher = self.daemon.publisher(10, "node-10")
+        self.addCleanup(publisher.close)
+        return publisher
+
+    def publish(self, *events: VizEvent) -> None:
+        self.node.send(events)
+        self.node.wait_stored()
+
+    def answer_of(self, path: str) -> Any:
+        """Return the body of an answer of the daemon."""
+        _, body = self.daemon.get(path)
+        return body
+
+    def client_count(self) -> int:
+        return int(self.answer_of("/api/stats")["connected_clients"])
+
+    def program(self, name: str) -> str:
+        """Return a program with the ports of the daemon."""
+        text = PROGRAMS[name]
+        text = text.replace("127.0.0.1:9090", f"127.0.0.1:{self.daemon.http_port}")
+        return text.replace("127.0.0.1:9091", f"127.0.0.1:{self.daemon.grpc_port}")
+
     def output_of(self, name: str, *arguments: str) -> list[str]:
         """Run a program that ends by itself, in this process because that is faster, and return its output."""
         self.patch(sys, "argv", [name, *arguments])
         with redirect_stdout(io.StringIO()) as output:
-            exec(compile(program(name), name, "exec"), {"__name__": "__main__"})
+            exec(compile(self.program(name), name, "exec"), {"__name__": "__main__"})
         return output.getvalue().splitlines()
 
     @contextmanager
     def running(self, name: str) -> Iterator[Output]:
         """Start a program, and stop it at the end of the block."""
         process = Child(
-            [sys.executable, "-c", program(name)],
+            [sys.executable, "-c", self.program(name)],
             cwd=self.directory,
             env=os.environ | {"PYTHONUNBUFFERED": "1"},
             stdout=subprocess.PIPE,
@@ -119,67 +112,66 @@ class Examples(SynchronousTestCase):
             timeout.cancel()
             process.kill()
             process.communicate()
-            daemon().wait_until(lambda: client_count() == 0)
 
     def test_the_page_links_to_each_program(self) -> None:
         self.assertEqual(set(re.findall(r"examples/python/(\w+\.py)\)", PAGE)), PROGRAMS.keys())
 
     def test_follow(self) -> None:
-        publish(elected(shard=1, leader=10))
+        self.publish(elected(shard=1, leader=10))
         with self.running("follow.py") as output:
             output.wait_for("shard 1: the leader is node 10")
-            publish(VizEvent(raft=RaftEvt(shard=1, term=1, step_down=RaftEvt.StepDown())))
+            self.publish(VizEvent(raft=RaftEvt(shard=1, term=1, step_down=RaftEvt.StepDown())))
             output.wait_for("shard 1: the leader has stepped down")
 
     def test_follow_twisted(self) -> None:
         with self.running("follow_twisted.py") as output:
-            daemon().wait_until(lambda: client_count() == 1)
-            publish(elected(shard=2, leader=10))
+            self.daemon.wait_until(lambda: self.client_count() == 1)
+            self.publish(elected(shard=2, leader=10))
             output.wait_for("{'raft_count': 1}")
 
     def test_resume(self) -> None:
         lines = [str({"node": number, "kind": "Alive"}) for number in (21, 22)]
         position = self.directory / "position"
         with self.running("resume.py") as output:
-            daemon().wait_until(position.exists)
+            self.daemon.wait_until(position.exists)
             first = position.read_text()
-            publish(VizEvent(swim=SwimEvt(node=21, kind=SWIM_KIND_ALIVE)))
+            self.publish(VizEvent(swim=SwimEvt(node=21, kind=SWIM_KIND_ALIVE)))
             output.wait_for(lines[0])
-            daemon().wait_until(lambda: position.read_text() != first)
-        publish(VizEvent(swim=SwimEvt(node=22, kind=SWIM_KIND_ALIVE)))
+            self.daemon.wait_until(lambda: position.read_text() != first)
+        self.publish(VizEvent(swim=SwimEvt(node=22, kind=SWIM_KIND_ALIVE)))
         with self.running("resume.py") as output:
             self.assertEqual(output.wait_for(lines[1]), [lines[1]])
 
     def test_state_at_a_time(self) -> None:
-        publish(elected(shard=3, leader=10))
-        newest_ms = answer_of("/api/stats")["newest_event_ms"]
-        publish(elected(shard=4, leader=10))
+        self.publish(elected(shard=3, leader=10))
+        newest_ms = self.answer_of("/api/stats")["newest_event_ms"]
+        self.publish(elected(shard=4, leader=10))
         lines = self.output_of("state_at.py", clock(newest_ms))
         self.assertIn("node-10: connected", lines)
         self.assertIn("shard 3: led, leader 10", lines)
         self.assertNotIn("shard 4", "".join(lines))
 
     def test_state_before_the_oldest_event(self) -> None:
-        publish(elected(shard=3, leader=10))
+        self.publish(elected(shard=3, leader=10))
         with self.assertRaisesRegex(SystemExit, "^http://.*/api/state refused the request with status 410: .*$"):
             self.output_of("state_at.py", "2001-01-01T00:00:00Z")
 
     def test_history(self) -> None:
-        publish(elected(shard=5, leader=10))
-        batch = answer_of("/api/history?shards=5&types=raft")["batches"][-1]
+        self.publish(elected(shard=5, leader=10))
+        batch = self.answer_of("/api/history?shards=5&types=raft")["batches"][-1]
         [event] = batch["events"]
         lines = self.output_of("history.py", clock(batch["window_start"]), clock(batch["window_end"]))
         self.assertEqual(lines, [f"{event['ts']} 10 {event['event']}", "1 events"])
 
     def test_findings(self) -> None:
-        publish(VizEvent(swim=SwimEvt(node=31, kind=SWIM_KIND_CONFIRM)))
+        self.publish(VizEvent(swim=SwimEvt(node=31, kind=SWIM_KIND_CONFIRM)))
         with self.running("findings.py") as output:
             output.wait_for("open critical node 31 does not answer: it is down, frozen or cut off.")
-            publish(VizEvent(swim=SwimEvt(node=31, kind=SWIM_KIND_ALIVE)))
+            self.publish(VizEvent(swim=SwimEvt(node=31, kind=SWIM_KIND_ALIVE)))
             output.wait_for("closed critical node 31 does not answer: it is down, frozen or cut off.")
 
     def test_incidents(self) -> None:
-        publish(VizEvent(swim=SwimEvt(node=32, kind=SWIM_KIND_CONFIRM)))
+        self.publish(VizEvent(swim=SwimEvt(node=32, kind=SWIM_KIND_CONFIRM)))
         with self.running("incidents.py") as output:
             output.wait_for("open critical Node 32 does not answer. It is down, frozen or cut off.")
         file = self.directory / "incident.vizd"
@@ -191,7 +183,7 @@ class Examples(SynchronousTestCase):
     def test_publish(self) -> None:
         self.assertEqual(self.output_of("publish.py"), ["4 of 4 events stored"])
         fsync = {"type": "Wal", "data": {"node": 11, "seg": 7, "kind": {"kind": "Fsync", "ms": 4}}}
-        batches = answer_of("/api/history?nodes=11")["batches"]
+        batches = self.answer_of("/api/history?nodes=11")["batches"]
         stored = [event for batch in batches for event in batch["events"]]
         self.assertCountEqual(
             [(event["node"], event["shard"], event["event"]) for event in stored],
@@ -206,14 +198,14 @@ class Examples(SynchronousTestCase):
 
     def test_a_node_loses_nothing_on_sigterm(self) -> None:
         block, _ = BLOCKS
-        text = block.replace("127.0.0.1:9091", f"127.0.0.1:{daemon().grpc_port}")
+        text = block.replace("127.0.0.1:9091", f"127.0.0.1:{self.daemon.grpc_port}")
         process = Child([sys.executable, "-c", text], stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.kill)
 
         def stored_count() -> int:
-            return int(answer_of("/api/history?nodes=14")["total_events"])
+            return int(self.answer_of("/api/history?nodes=14")["total_events"])
 
-        daemon().wait_until(lambda: stored_count() > 0)
+        self.daemon.wait_until(lambda: stored_count() > 0)
         process.terminate()
         output, _ = process.communicate()
         self.assertEqual((process.returncode, output), (0, f"{stored_count()} of {stored_count()} events stored\n"))
