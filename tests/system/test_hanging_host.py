@@ -16,7 +16,7 @@ from websockets.sync.client import connect
 
 from tests.support.certificates import Authority
 from tests.support.ports import reserved_port
-from tests.support.processes.child import Child
+from tests.support.processes.child import WAIT_LIMIT_S, Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, hear_events
 from tests.support.processes.shared_case import SharedCase
 from tests.support.programs import program
@@ -85,14 +85,16 @@ class FileAccessTests(Case):
             f"--notify-file={self.receivers}", f"--heartbeat-url=http://127.0.0.1:{self.webhook.port}/",
             f"--incident-dir={folder / 'incidents'}",
         ]  # fmt: skip
-        twistd = [*TWISTD, f"--pidfile={folder / 'pid'}", f"--logfile={self.log}"]
+        pid_file = folder / "pid"
+        twistd = [*TWISTD, f"--pidfile={pid_file}", f"--logfile={self.log}"]
         tracer = Child(
             [*strace, "-o", str(folder / "calls"), *twistd, "vizd", *options],
             env=environment(SSL_CERT_FILE=str(self.authority.path)),
         )
         self.addCleanup(tracer.wait)
-        Daemon.wait_until(lambda: (folder / "pid").exists() and (folder / "pid").stat().st_size > 0)
-        pid = int((folder / "pid").read_text())
+        # strace stops the daemon at each file that it imports. On a busy machine, the start can take a minute.
+        Daemon.wait_until(lambda: pid_file.exists() and pid_file.stat().st_size > 0, WAIT_LIMIT_S)
+        pid = int(pid_file.read_text())
         try:
             self.wait_for_line("listening")
             started_s = time.time()
