@@ -13,14 +13,13 @@ from pathlib import Path
 from typing import Any
 
 import grpc
-from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 
 from tests.support.certificates import Authority
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.bad_network import numbered, numbers
-from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, hear, hear_events, run_to_end
+from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, close_of, hear, hear_events, run_to_end
 from tests.support.processes.reverse_proxies import GUIDE, Balancer
 from tests.support.processes.shared_case import SharedCase
 from tests.support.tcp_proxy import Proxy
@@ -558,9 +557,8 @@ class BalancedTests(SharedCase):
             (frozen,) = (each for each in self.daemons if each.get("/api/stats")[1]["connected_clients"])
             frozen.process.send_signal(signal.SIGSTOP)
             # The load balancer closes the dashboard when it has noticed the freeze.
-            with self.assertRaises(ConnectionClosed):
-                while True:
-                    ws.recv(TIMEOUT_S)
+            _, close_code, _ = close_of(ws)
+            self.assertEqual(close_code, 1006)
         # They stay open, so the rule of the fewest connections would choose the frozen daemon for the second one.
         for _ in range(3):
             connection = socket.create_connection(("127.0.0.1", self.balancer.grpc_port), TIMEOUT_S)
