@@ -123,6 +123,20 @@ class NotifierTests(SynchronousTestCase):
         self.clock.run(3)
         return kinds
 
+    def test_a_death_in_a_new_log_pages_although_its_id_has_ended_in_the_earlier_one(self) -> None:
+        store = MemoryStore()
+        ids = []
+        for _ in range(2):
+            self.cluster = ScriptedCluster()
+            notifier = self.start(store)
+            self.kill(2)
+            self.assertEqual(self.kinds(12), ["failure"])
+            ids.append(self.cluster.one().id)
+            self.cluster.forget(2)
+            self.assertEqual(len(self.kinds(40)), 1)
+            notifier.stopService()
+        self.assertEqual(ids[0], ids[1])
+
     def test_a_message_that_was_sent_while_the_record_was_unreadable_is_not_repeated(self) -> None:
         path = Path(self.mktemp())
         self.kinds_with_record(path)

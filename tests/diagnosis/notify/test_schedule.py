@@ -502,6 +502,81 @@ class RestartTests(ScheduleCase):
         self.assertEqual(earlier.now_s, self.now_s)
 
 
+class RepeatedIdTests(ScheduleCase):
+    """The incident ``x`` has ended. The receiver ``other`` has not confirmed that, so its notice still exists."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.tick(opened("x"))
+        self.tick(ended("x"))
+
+    def take_over(self, *incidents: Incident) -> None:
+        self.restart(*incidents)
+        self.schedule.finish_catch_up(incidents)
+
+    def later(self, incident: Incident) -> Incident:
+        """Return an incident with the same id that begins after the state was stored."""
+        return replace(incident, from_ms=round(self.now_s * 1_000) + 1)
+
+    def test_it_pages_once_if_it_is_open_in_the_log_and_its_end_is_sent(self) -> None:
+        self.take_over(opened("x"))
+        self.assertEqual(self.title(), "CRITICAL: x.")
+        self.take_over(opened("x"))
+        self.assertEqual(self.during(60), [])
+        self.assertEqual(self.title(ended("x")), "ENDED: x.")
+
+    def test_it_pages_at_once_if_it_opens_after_the_catch_up(self) -> None:
+        self.take_over()
+        self.assertEqual(self.title(opened("x")), "CRITICAL: x.")
+
+    def test_a_sender_that_is_behind_the_log_repeats_nothing(self) -> None:
+        self.restart(opened("x"))
+        self.assertEqual(self.during(5, opened("x", stopped=1)) + self.during(5, ended("x")), [])
+        self.schedule.finish_catch_up([ended("x")])
+        self.assertEqual(self.during(60), [])
+
+    def test_a_sender_with_a_longer_history_does_not_repeat_the_end(self) -> None:
+        self.take_over()
+        self.take_over(ended("x"))
+        self.assertEqual(self.during(60), [])
+
+    def test_the_same_incident_pages_only_if_its_problems_return(self) -> None:
+        self.take_over(recovered("x"))
+        self.assertEqual(self.during(60), [])
+        self.assertEqual(self.title(opened("x")), "CRITICAL: x.")
+
+    def test_a_new_incident_is_sent_even_if_its_problems_were_over_within_the_catch_up(self) -> None:
+        self.take_over(self.later(recovered("x")))
+        self.assertEqual(self.title(), "CRITICAL: x.")
+
+    def test_a_warning_with_that_id_is_not_sent(self) -> None:
+        self.take_over(opened("x", "warning"))
+        self.assertEqual(self.during(60), [])
+
+    def test_an_incident_that_is_merged_into_it_does_not_end(self) -> None:
+        self.restart(opened("x"), opened("part"))
+        self.assertEqual(self.title(), "CRITICAL: part.")
+        self.assertEqual(self.during(5, ended("part", "x"), opened("x")), [])
+        self.assertEqual(self.title(ended("x")), "ENDED: x.")
+
+    def test_a_pager_that_has_missed_the_end_rings_and_closes_only_the_earlier_alert(self) -> None:
+        self.receiver = "pager"
+        earlier = self.message(opened("y")).alert
+        self.tick(ended("y"), is_sent=False)
+        self.take_over(self.later(opened("y")))
+        ringing, closing = self.during(60)
+        self.assertEqual((ringing.kind, ringing.closes_alert), ("failure", False))
+        self.assertNotEqual(ringing.alert, earlier)
+        self.assertEqual((closing.alert, closing.closes_alert), (earlier, True))
+
+    def test_a_pager_that_never_heard_of_a_lost_incident_rings_when_its_id_returns(self) -> None:
+        self.tick(opened("y"))
+        self.take_over()
+        self.tick()
+        self.receiver = "pager"
+        self.assertEqual(self.title(opened("y")), "CRITICAL: y.")
+
+
 class FirstFormatTests(ScheduleCase):
     def migrate(self, *incidents: Incident, line: str = "Its 4 shards have new leaders.") -> None:
         notice = {"id": "x", "level": 3, "title": "R&D.", "lines": [line], "sent": {"chat": 3, "pager": 3}}

@@ -84,14 +84,14 @@ class _Term:
 
     :ivar number: the store has given it.
     :ivar offset_s: the schedule's time is the monotonic clock plus this. So it does not jump with the wall clock.
-    :ivar end_lost_at_s: when the incidents that the log does not have are ended as lost; ``None`` after that.
+    :ivar caught_up_at_s: when this daemon counts as having read the log; ``None`` after that.
     :ivar failures: the number of failures since the last success in this term, by the key of a receiver.
     """
 
     number: int
     schedule: Schedule
     offset_s: float
-    end_lost_at_s: float | None
+    caught_up_at_s: float | None
     failures: Counter[str] = field(default_factory=Counter)
 
 
@@ -169,7 +169,7 @@ class Dispatcher(Generic[R]):
         if term is None or self._is_stopped:
             return
         situation = self._source.situation()
-        self._end_lost(term, situation)
+        self._finish_catch_up(term, situation)
         term.schedule.advance(self._clocks.monotonic() + term.offset_s, situation)
         for receiver in self._receivers:
             self._serve(term, receiver)
@@ -209,7 +209,7 @@ class Dispatcher(Generic[R]):
                 number=sender.term,
                 schedule=schedule,
                 offset_s=schedule.now_s - now_s,
-                end_lost_at_s=now_s + _CATCH_UP_S,
+                caught_up_at_s=now_s + _CATCH_UP_S,
             )
             self.is_failing = schedule.is_failing
             self._on_start(schedule)
@@ -226,16 +226,16 @@ class Dispatcher(Generic[R]):
             self._warn_once(f"the record of sent notifications can't be read, so some may be repeated: {error}")
             return create(b"")
 
-    def _end_lost(self, term: _Term, situation: Situation) -> None:
-        """Once in each term, end the notices about incidents that the log does not have."""
-        if term.end_lost_at_s is None:
+    def _finish_catch_up(self, term: _Term, situation: Situation) -> None:
+        """Once in each term, tell the schedule that this daemon has had time to read the log."""
+        if term.caught_up_at_s is None:
             return
         if situation.caveat:
             # While the log stores nothing, this daemon may be unable to read it, too. So the wait starts again.
-            term.end_lost_at_s = self._clocks.monotonic() + _CATCH_UP_S
-        elif self._clocks.monotonic() >= term.end_lost_at_s:
-            term.schedule.end_lost({incident.id for incident in self._source.incidents()})
-            term.end_lost_at_s = None
+            term.caught_up_at_s = self._clocks.monotonic() + _CATCH_UP_S
+        elif self._clocks.monotonic() >= term.caught_up_at_s:
+            term.schedule.finish_catch_up(list(self._source.incidents()))
+            term.caught_up_at_s = None
 
     async def _deliver(self, term: _Term, receiver: R, message: Message) -> None:
         # More saves wait only if the store hangs. Then a further one would only delay this message, and take memory.

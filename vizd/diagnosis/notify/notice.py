@@ -185,11 +185,11 @@ class Notice(msgspec.Struct):
         self.advice = []
 
     def reopen(self) -> None:
-        """Undo ``end_as_lost``. For a receiver that was sent the end, the next ``update`` makes it a new incident."""
+        """Undo ``end_as_lost``. For a receiver that may know the end, the next ``update`` makes it a new incident."""
         self.level = NOTHING.level
         self.is_lost = False
         for knowledge in self.knowledge.values():
-            if knowledge.attempted.level == ENDED:
+            if ENDED in (knowledge.attempted.level, knowledge.confirmed.level):
                 knowledge.confirmed = NOTHING
                 knowledge.attempted = NOTHING
 

@@ -69,6 +69,9 @@ class Schedule:
         self.now_s = max(now_s, state.now_s)
         self._settings = settings
         self._state = state
+        self._stored_ms = state.now_s * 1_000
+        """When the previous sender stored the state."""
+        self._has_caught_up = False
         self._situation = Situation()
         self._versions: dict[str, Incident] = {}
         """The newest version of each open incident that has a notice."""
@@ -115,9 +118,11 @@ class Schedule:
     # Versions of incidents.
 
     def observe(self, incident: Incident) -> None:
-        """Process a new version of an incident. One whose end has been processed, even before a restart, is ignored."""
-        if incident.id in self._state.ended:
+        """Process a new version of an incident. After its end, it is ignored unless it is open again."""
+        if incident.id in self._state.ended and not self._is_open_again(incident):
             return
+        if incident.open:
+            self._forget_end(incident.id)
         notice = self._state.notices.get(incident.id)
         # It counted as lost only because this daemon had not read the log so far.
         if notice is not None and notice.is_lost:
@@ -135,6 +140,29 @@ class Schedule:
             self._note_change()
         self._drop_excess()
 
+    def _is_open_again(self, incident: Incident) -> bool:
+        """Return whether an id that has ended is open again, as in a new log or in one that has gone back."""
+        # A daemon that takes over may not have read the end yet.
+        if not incident.open or not self._has_caught_up:
+            return False
+        # The end that was sent is still true if that incident only waits to end, as with a longer --incident-end-s.
+        has_begun_earlier = incident.from_ms <= self._stored_ms
+        is_over = incident.headline.ended_ms is not None
+        return not (has_begun_earlier and is_over)
+
+    def _forget_end(self, incident_id: str) -> None:
+        """Free the id of an open incident, if an earlier one has ended with it."""
+        if incident_id in self._state.ended:
+            del self._state.ended[incident_id]
+            self._note_change()
+        notices = self._state.notices
+        earlier = notices.get(incident_id)
+        if earlier is not None and earlier.level == ENDED and not earlier.is_lost:
+            # A receiver has not confirmed that end yet, so its notice continues under another id.
+            earlier.id = f"{incident_id}.ended-{earlier.ended_s:.0f}"
+            notices[earlier.id] = notices.pop(incident_id)
+            self._note_change()
+
     def _update_notice(self, incident: Incident) -> None:
         notice = self._state.notices.setdefault(incident.id, Notice(incident.id))
         stake_before = notice.stake
@@ -151,6 +179,7 @@ class Schedule:
         part = notices.pop(part_id, None)
         if part is None:
             return
+        self._forget_end(whole_id)
         part_shards = self._shards_of(part_id)
         if whole_id in notices:
             # Both may have counted a shard. Their sum would then seem to fall, although no shard has recovered.
@@ -179,6 +208,17 @@ class Schedule:
         self._versions.pop(notice.id, None)
         self._troubled.pop(notice.id, None)
         self._note_change()
+
+    def finish_catch_up(self, incidents: Collection[Incident]) -> None:
+        """Let the log decide from now on where the stored state differs from it.
+
+        :param incidents: the newest version of each, after this daemon has had time to read the log.
+        """
+        self._has_caught_up = True
+        self.end_lost({incident.id for incident in incidents})
+        for incident in incidents:
+            if incident.id in self._state.ended:
+                self.observe(incident)
 
     def end_lost(self, known_ids: Collection[str]) -> None:
         """End the open notices about incidents that the log does not have any more."""
