@@ -119,18 +119,32 @@ class SlowStepTests(SynchronousTestCase):
         self.time_out(receiver)
         self.time_out(receiver)
 
-    def test_a_host_that_drops_packets_gets_more_time_only_after_another_daemon_had_its_chance(self) -> None:
-        self.patch(receivers, "_SLOW_ANSWER_S", 2 * FIRST_TIMEOUT_S)
-        port = self.dropping_port()
+    def waits_for_dropped_packets(self, url: str) -> list[float]:
+        """Return how long each attempt waits for its TCP connection, up to the first one after a possible hand-over."""
+        receiver = receiver_of(url.format(self.dropping_port()))
         timeouts_s = self.connect_timeouts()
+        waits_s = []
+        for _ in range(HAND_OVER_FAILURES + 1):
+            timeouts_s.clear()
+            self.assertEqual(receiver.send(PAGE), NO_ANSWER)
+            waits_s.append(sum(timeouts_s))
+        return waits_s
+
+    def test_a_host_that_drops_packets_does_not_get_the_time_of_a_slow_receiver(self) -> None:
+        self.patch(receivers, "_SLOW_ANSWER_S", 2 * FIRST_TIMEOUT_S)
         for url in (HTTP_URL, MAIL_URL):
-            receiver = receiver_of(url.format(port))
-            waits_s = []
-            for _ in range(HAND_OVER_FAILURES + 1):
-                timeouts_s.clear()
-                self.assertEqual(receiver.send(PAGE), NO_ANSWER)
-                waits_s.append(sum(timeouts_s))
-            self.assertEqual(waits_s, [FIRST_TIMEOUT_S] * HAND_OVER_FAILURES + [2 * FIRST_TIMEOUT_S])
+            self.assertEqual(self.waits_for_dropped_packets(url), [FIRST_TIMEOUT_S] * (HAND_OVER_FAILURES + 1))
+
+    def test_rto_lengthens_the_connect_except_while_another_daemon_gets_its_chance(self) -> None:
+        long_s = 2 * FIRST_TIMEOUT_S
+        for url in (HTTP_URL, MAIL_URL):
+            waits_s = self.waits_for_dropped_packets(f"{url}&rto={long_s}")
+            self.assertEqual(waits_s, [long_s, FIRST_TIMEOUT_S, FIRST_TIMEOUT_S, long_s])
+
+    def test_cto_lengthens_each_connect(self) -> None:
+        long_s = 2 * FIRST_TIMEOUT_S
+        waits_s = self.waits_for_dropped_packets(f"{HTTP_URL}&cto={long_s}")
+        self.assertEqual(waits_s, [long_s] * (HAND_OVER_FAILURES + 1))
 
     def test_rto_does_not_lengthen_the_wait_for_a_dead_address_beside_one_that_works(self) -> None:
         webhook = Webhook()

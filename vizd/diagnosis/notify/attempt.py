@@ -72,7 +72,11 @@ class _LostInRedirect(requests.RequestException):
 
 
 def observe_attempt(
-    send: Callable[[Callable[[], None]], bool], *, trusts_redirects: bool, address_timeout_s: float = math.inf
+    send: Callable[[Callable[[], None]], bool],
+    *,
+    trusts_redirects: bool,
+    address_timeout_s: float = math.inf,
+    may_connect_slowly: bool = False,
 ) -> Attempt:
     """Call ``send`` in this thread, and return what has happened. Of several errors, the last one counts.
 
@@ -80,6 +84,7 @@ def observe_attempt(
         when one of them has.
     :param trusts_redirects: the URL says that a redirect is no sign of a lost message.
     :param address_timeout_s: the time in which an address of the host has to connect, before the next one is tried.
+    :param may_connect_slowly: if no address has connected in that time, each also gets the rest of Apprise's timeout.
     """
     attempt = Attempt()
 
@@ -89,6 +94,7 @@ def observe_attempt(
     _current.attempt = attempt
     _current.trusts_redirects = trusts_redirects
     _current.address_timeout_s = address_timeout_s
+    _current.may_connect_slowly = may_connect_slowly
     try:
         if send(note_accepted):
             # Apprise has recovered from any error that was noted.
@@ -171,7 +177,8 @@ def _connect_observed(connect: Callable[..., socket.socket], *arguments: Any, **
         return connect(*arguments, **options)
     address, timeout_s, *others = arguments
     brief_s = min(timeout_s, _current.address_timeout_s)
-    for limit_s in filter(None, (brief_s, timeout_s - brief_s)):
+    further_s = timeout_s - brief_s if _current.may_connect_slowly else 0
+    for limit_s in filter(None, (brief_s, further_s)):
         with suppress(TimeoutError):
             connected = connect(address, limit_s, *others, **options)
             # The later steps use the timeout of the socket.

@@ -25,7 +25,8 @@ _KEY_DIGITS = 8
 _SLOW_ANSWER_S = 25
 """Apprise waits 4 s for each step, or 15 s for mail. A receiver that has once needed more gets this time from then on.
 
-Otherwise each attempt would count as failed, and bring it another copy.
+Otherwise each attempt would count as failed, and bring it another copy. The TCP connect does not get this time: a
+daemon whose packets are dropped would always be sending to one of its receivers, and so could not offer its lease.
 """
 
 
@@ -99,8 +100,13 @@ class Receiver:
     def attempt(self, message: Message) -> Attempt:
         """Send a message, wait for the answer, and return what has happened. One thread may call this at a time."""
         trusts_redirects = self._parameters.get("redirect", "").lower() in ("yes", "true")
+        # The network of this host may be down. Longer attempts would then delay the daemon that takes over.
+        awaits_hand_over = 0 < self._unreachable_count < HAND_OVER_FAILURES
         attempt = observe_attempt(
-            partial(self._notify, message), trusts_redirects=trusts_redirects, address_timeout_s=self._usual_connect_s
+            partial(self._notify, message),
+            trusts_redirects=trusts_redirects,
+            address_timeout_s=self._usual_connect_s,
+            may_connect_slowly="rto" in self._parameters and not awaits_hand_over,
         )
         if attempt.error == NO_ANSWER:
             self._is_slow = True
@@ -113,9 +119,7 @@ class Receiver:
         """Set the time for each step of a delivery. A URL sets its own with ``rto`` (read) and ``cto`` (connect)."""
         if self._is_slow and "rto" not in self._parameters:
             plugin.socket_read_timeout = _SLOW_ANSWER_S
-        # The network of this host may be down. Longer attempts would then delay the daemon that takes over.
-        awaits_hand_over = 0 < self._unreachable_count < HAND_OVER_FAILURES
-        if "cto" in self._parameters or awaits_hand_over:
+        if "cto" in self._parameters:
             return
         # Apprise uses its timeout for connecting also for a TLS handshake, and for each answer of a mail server.
         plugin.socket_connect_timeout = max(plugin.socket_connect_timeout, plugin.socket_read_timeout)
