@@ -23,12 +23,13 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from enum import Enum, auto
-from typing import Any
+from typing import Any, Protocol
 
 from vizd.client.disk_probe import DiskProbe
 from vizd.client.fork_lock import FORK_LOCK, holds_fork_lock
 from vizd.client.outbox import Outbox
 from vizd.client.sender import Sender
+from vizd.client.stats import PublisherStats
 from vizd.client.thread import PublisherThread
 
 __all__ = ["LifeCycle"]
@@ -60,6 +61,17 @@ class _State(Enum):
 _OPEN = (_State.NEW, _State.RUNNING)
 
 
+class _Publisher(Protocol):
+    """The public members that a flush or a close uses. A subclass may override them, as to emit a last event."""
+
+    @property
+    def stats(self) -> PublisherStats: ...
+
+    async def wait_flushed(self, timeout_s: float) -> bool: ...
+
+    async def wait_closed(self, timeout_s: float) -> bool: ...
+
+
 class _ThreadBlocked(Exception):
     """The publisher's thread does not continue, for example because it waits for a lock that the caller holds."""
 
@@ -85,6 +97,7 @@ class LifeCycle:
     def __init__(
         self,
         *,
+        publisher: _Publisher,
         thread: PublisherThread,
         owns_thread: bool,
         outbox: Outbox,
@@ -94,6 +107,7 @@ class LifeCycle:
         log: logging.Logger,
     ) -> None:
         """:param owns_thread: no other publisher uses the thread, so it is stopped at the end."""
+        self._publisher = publisher
         self._thread = thread
         self._owns_thread = owns_thread
         self._outbox = outbox
@@ -135,7 +149,7 @@ class LifeCycle:
             self._log.error("can't flush: a signal has interrupted the publisher. %s", _SIGNAL_ADVICE)
             return False
         try:
-            return self._run_on_thread(self.wait_flushed, timeout_s)
+            return self._run_on_thread(self._publisher.wait_flushed, timeout_s)
         except _ThreadBlocked:
             self._log_blocked("can't flush")
             return False
@@ -175,7 +189,7 @@ class LifeCycle:
     async def wait_closed(self, timeout_s: float) -> bool:
         """Do the thread's part of each close, also of a late one."""
         self._refuse_events()
-        flushed = await self.wait_flushed(timeout_s)
+        flushed = await self._publisher.wait_flushed(timeout_s)
         await self._sender.close()
         return flushed and not self._has_lost_events
 
@@ -193,7 +207,7 @@ class LifeCycle:
     def _close_now(self, timeout_s: float) -> bool:
         """Close the publisher and wait for that, or go to CLOSING_LATE if the thread is blocked."""
         try:
-            flushed = self._run_on_thread(self.wait_closed, timeout_s)
+            flushed = self._run_on_thread(self._publisher.wait_closed, timeout_s)
         except _ThreadBlocked:
             self._begin_late_close(timeout_s)
             self._log_blocked("can't flush now, and will close later")
@@ -217,7 +231,8 @@ class LifeCycle:
                 self._log.warning("%s: closed with unsent events; a further close() sends them", self._node_name)
 
         self._is_closed = True
-        self._late_close = self._thread.submit(self.wait_closed(max(timeout_s, _MIN_LATE_FLUSH_S)))
+        flush_s = max(timeout_s, _MIN_LATE_FLUSH_S)
+        self._late_close = self._thread.submit(self._publisher.wait_closed(flush_s))
         self._late_close.add_done_callback(finish)
         self._thread.delay_stop(self._late_close)
 
@@ -283,7 +298,7 @@ class LifeCycle:
     @property
     def _has_lost_events(self) -> bool:
         """Whether an event was rejected or dropped."""
-        stats = self._sender.stats
+        stats = self._publisher.stats
         return bool(stats.rejected or stats.events.dropped_total)
 
     def _warn_if_unsendable(self) -> None:

@@ -126,6 +126,7 @@ class Publisher:
         self._sender = Sender(identity, self._outbox, settings, Reconnect(target, backoff), log)
         self._disk_probe = DiskProbe(node, self.emit, now_ms)
         self._life_cycle = LifeCycle(
+            publisher=self,
             thread=sending_thread,
             owns_thread=thread is None,
             outbox=self._outbox,
