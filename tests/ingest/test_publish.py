@@ -420,6 +420,33 @@ class Errors(ServerTests):
         self.assertEqual(code, StatusCode.RESOURCE_EXHAUSTED)
         self.assertEqual(details, f"{heavy.ByteSize()} bytes in a message: at most 1048576")
 
+    def test_each_refused_message_is_a_warning_with_the_node_and_the_cause(self) -> None:
+        named = PublishRequest(events=Events(first_seq=1, events=[VizEvent(cache={"name": "abcd"})]))
+        faults = {
+            "first_seq is 0": PublishRequest(events=Events(first_seq=0, events=[fsync(1)])),
+            "are not a PublishRequest": named.SerializeToString().replace(b"abcd", b"\xff\xfe\xfd\xfc"),
+            "a second Hello": PublishRequest(hello=Hello(node=1)),
+            "at most 1048576": bytes(2 << 20),
+        }
+        for cause, fault in faults.items():
+            node = self.connected()
+            with logged() as lines:
+                node.say(fault)
+                node.ended()
+            [warning] = [text for level, text in lines if level is LogLevel.warn]
+            self.assertRegex(warning, rf"^refused a message of one \(node 1, .*{cause}")
+
+    def test_a_replaced_stream_and_a_stop_are_no_warning(self) -> None:
+        with logged() as lines:
+            replaced = self.connected()
+            stopped = self.connected()
+            self.assertEqual(replaced.ended()[0], StatusCode.ABORTED)
+            self.daemon.drain_by_hand()
+            self.daemon.server.stop_reading().result(PATIENCE_S)
+            self.daemon.server.stop(PATIENCE_S).result(PATIENCE_S)
+            self.assertEqual(stopped.ended()[0], StatusCode.UNAVAILABLE)
+        self.assertEqual([text for level, text in lines if level is LogLevel.warn], [])
+
     def test_a_call_that_grpc_ends_is_not_logged_as_closed_by_the_node(self) -> None:
         with logged() as lines:
             code, _details = self.status_after_ten_events(bytes(5 << 20), end="closed")

@@ -149,6 +149,24 @@ def _check_incarnation(hello: Hello, known: KnownPublisher) -> None:
     )
 
 
+def _warn_of_refusal(call: PublishCall, error: CallError) -> None:
+    """Log why the daemon has refused the Hello of a call, or a later message."""
+    # A watcher that waits asks again every few seconds, and logs its wait itself.
+    if isinstance(error, WatcherHasToWait | _EndedWithoutMessage):
+        return
+    if call.stream is None:
+        _logger.warn("refused a node at {peer}: {why}", peer=call.peer, why=str(error))
+        return
+    publisher = call.stream.known.publisher
+    _logger.warn(
+        "refused a message of {name} (node {node}, {peer}), and ended its stream: {why}",
+        name=publisher.name,
+        node=publisher.node,
+        peer=call.peer,
+        why=str(error),
+    )
+
+
 class PublishCalls:
     """All open ``Publish`` calls."""
 
@@ -204,9 +222,8 @@ class PublishCalls:
             ending = _CONNECTION_LOST
             raise
         except CallError as error:
-            # A watcher that waits asks again every few seconds, and logs its wait itself.
-            if call.stream is None and not isinstance(error, WatcherHasToWait | _EndedWithoutMessage):
-                _logger.warn("refused a node at {peer}: {why}", peer=call.peer, why=str(error))
+            # A stop, a move and a replaced stream do not arrive here, because they cancel the task.
+            _warn_of_refusal(call, error)
             ending = _Ending.by_daemon(error)
             await self._abort(call, error)
         except asyncio.CancelledError:
