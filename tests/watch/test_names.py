@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import socket
+import stat
 import threading
 from logging.handlers import BufferingHandler
 from pathlib import Path
@@ -63,6 +64,16 @@ class NameTests(SynchronousTestCase):
         self.assertEqual([self.addresses(name) for _ in range(3)], [[IP]] * 3)
         self.assertLessEqual(len(self.threads), 2)
         self.assertTrue(all(thread.daemon for thread in self.threads))
+
+    def test_a_new_file_is_private_and_a_replaced_one_keeps_its_mode(self) -> None:
+        self.path.with_suffix(".new").touch(mode=0o644)
+        self.addresses(self.start())
+        self.assertEqual(stat.S_IMODE(self.path.stat().st_mode), 0o600)
+        self.path.write_text("{}")
+        self.path.chmod(0o640)
+        self.addresses(self.start())
+        self.assertIn(IP, self.path.read_text())
+        self.assertEqual(stat.S_IMODE(self.path.stat().st_mode), 0o640)
 
     def test_a_damaged_file_is_replaced(self) -> None:
         for content in "{", '{"kv.test": ["no address"]}':

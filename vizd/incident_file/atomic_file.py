@@ -2,8 +2,10 @@
 
 import os
 import secrets
+import stat
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
@@ -17,16 +19,20 @@ def new_file(path: Path, may_replace: bool = False) -> Iterator[BinaryIO]:
     It is written under a temporary name in the same directory, and renamed when all of it is on disk. After an error,
     the temporary file is deleted. If ``path`` is a symbolic link, the file that it points to is written.
 
+    A replaced file keeps its mode, group and owner, as far as the system allows that.
+
     :raises FileExistsError: the file exists, and ``may_replace`` is false.
     :raises OSError: the file cannot be written, or ``path`` is not a regular file.
     """
     path = path.resolve()
     _check_target(path, may_replace)
     temporary_path = path.with_name(f".{path.name}.{secrets.token_hex(4)}.part")
+    mode = _temporary_mode(path)
     try:
-        with temporary_path.open("x+b") as file:
+        with open(temporary_path, "x+b", opener=partial(os.open, mode=mode)) as file:
             yield file
             file.flush()
+            _copy_permissions(path, file.fileno())
             os.fsync(file.fileno())
         # Another program may have created the file in the meantime.
         _check_target(path, may_replace)
@@ -34,6 +40,33 @@ def new_file(path: Path, may_replace: bool = False) -> Iterator[BinaryIO]:
     except BaseException:
         temporary_path.unlink(missing_ok=True)
         raise
+
+
+def _temporary_mode(path: Path) -> int:
+    """Return the mode with which to create the next content of ``path``. The umask still applies to it."""
+    try:
+        # Only the owner's bits, because the temporary file can have another group.
+        return path.stat().st_mode & stat.S_IRWXU
+    except FileNotFoundError:
+        return 0o666
+
+
+def _copy_permissions(path: Path, descriptor: int) -> None:
+    """Give an open file the group, mode and owner of ``path``, if that exists."""
+    if os.name != "posix":
+        return
+    try:
+        replaced = path.stat()
+    except FileNotFoundError:
+        return
+    # Each step can fail alone: the user may lack the right, and a file system such as FAT has none of the three.
+    with suppress(OSError):
+        os.fchown(descriptor, -1, replaced.st_gid)
+    with suppress(OSError):
+        os.fchmod(descriptor, replaced.st_mode & 0o777)
+    # Otherwise, an export by root would lock the owner out of a private file.
+    with suppress(OSError):
+        os.fchown(descriptor, replaced.st_uid, -1)
 
 
 def _check_target(path: Path, may_replace: bool) -> None:
