@@ -14,10 +14,17 @@ from tests.support.watch.server import NodeServer
 from vizd.cli.options import CommonOptions
 from vizd.cli.top.run import Top
 from vizd.client.publisher import Publisher
+from vizd.eventlog.redis.scripts import STREAM
 from vizd.watch.node_number import node_number
 from vizd.wire.vizd_pb2 import RaftEvt, VizEvent
 
 FORGOTTEN = "the simulation is forgotten"
+
+
+def wait_until_read(redis: RedisServer, daemon: Daemon) -> None:
+    """Wait until the daemon has read all windows that are in Redis now. The log must not have been trimmed."""
+    window_count = int(redis.ask("XLEN", STREAM))
+    daemon.wait_for_stats(lambda stats: stats["buffer_size"] >= window_count)
 
 
 class AfterSimulationTests(ReplayCase):
@@ -87,6 +94,9 @@ class AfterSimulationTests(ReplayCase):
         self.addCleanup(redis.close)
         first, second = (self.daemon("--redis-url", redis.url) for _ in range(2))
         self.demo("--redis-url", redis.url).end(signal.SIGKILL)
+        # A daemon that reads a window of the killed one after a node has connected assumes that the demo still runs.
+        wait_until_read(redis, first)
+        wait_until_read(redis, second)
         self.connect_at_once(first, second, first)
         for daemon in (first, second):
             self.assertOnlyReal(daemon)
