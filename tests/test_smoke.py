@@ -50,7 +50,7 @@ class SmokeTests(TestCase):
         return ran.output
 
     def test_a_simulated_cluster_reaches_all_clients(self) -> Any:
-        Daemon.wait_until(lambda: "node-5" in self.vizctl("state"))
+        self.daemon.wait_until(lambda: "node-5" in self.vizctl("state"))
         self.assertIn("node-1", self.vizctl("stats"))
         self.assertIn("events", self.vizctl("history", "--limit", "1"))
         self.assertIn("--force", self.vizctl("export", "--help"))

@@ -7,7 +7,8 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.log_lines import logged
-from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.waiting import wait_until
 from vizd.access.reloader import HANGS_AFTER_S, Reloader
 from vizd.access.tokens import TokenFile
 from vizd.config.credentials import Credentials
@@ -56,12 +57,12 @@ class ReloaderTests(SynchronousTestCase):
         self.assertEqual(len(reports), 1)
 
         self.viewers.is_back.set()
-        Daemon.wait_until(lambda: self.clock.advance(1) or not self.viewers.is_hanging)
+        wait_until(lambda: self.clock.advance(1) or not self.viewers.is_hanging)
         self.assertFalse(self.viewers.accepts_header("Bearer viewer"))
 
     def test_other_files_are_reloaded_meanwhile(self) -> None:
         self.publishers.path.write_text("another")
-        Daemon.wait_until(lambda: self.publishers.accepts_header("Bearer another"))
+        wait_until(lambda: self.publishers.accepts_header("Bearer another"))
         self.assertFalse(self.publishers.accepts_header("Bearer node"))
 
     def test_a_pause_of_the_process_is_no_hang(self) -> None:

@@ -22,6 +22,7 @@ from tests.support.events.protobuf import event_of
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
+from tests.support.waiting import wait_until
 from vizd import __version__
 from vizd.client.api import Api
 from vizd.client.connected_nodes import request_connected_nodes
@@ -196,7 +197,7 @@ class TextTests(JournalCase):
         command = [*twistd, f"--logfile={path}", "vizd", f"--incident-dir={__file__}/archive"]
         ended = subprocess.run(command, env=environment(), capture_output=True, timeout=TIMEOUT_S, check=False)
         self.assertEqual(ended.returncode, 1)
-        Daemon.wait_until(lambda: "can't be written: Not a directory" in path.read_text())
+        wait_until(lambda: "can't be written: Not a directory" in path.read_text())
 
     def test_only_warnings_are_written_with_level_warn(self) -> None:
         place = tempfile.TemporaryDirectory()

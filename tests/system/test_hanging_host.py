@@ -20,6 +20,7 @@ from tests.support.processes.child import WAIT_LIMIT_S, Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, hear_events
 from tests.support.processes.shared_case import SharedCase
 from tests.support.programs import program
+from tests.support.waiting import wait_until
 from tests.support.watch.server import NodeServer
 from tests.support.web.secure_client import threaded_client_context
 from tests.support.web.webhook import Webhook
@@ -93,7 +94,7 @@ class FileAccessTests(Case):
         )
         self.addCleanup(tracer.wait)
         # strace stops the daemon at each file that it imports. On a busy machine, the start can take a minute.
-        Daemon.wait_until(lambda: pid_file.exists() and pid_file.stat().st_size > 0, WAIT_LIMIT_S)
+        wait_until(lambda: pid_file.exists() and pid_file.stat().st_size > 0, WAIT_LIMIT_S)
         pid = int(pid_file.read_text())
         try:
             self.wait_for_line("listening")
@@ -117,7 +118,7 @@ class FileAccessTests(Case):
         return touches
 
     def wait_for_line(self, text: str) -> None:
-        Daemon.wait_until(lambda: self.log.exists() and text in self.log.read_text())
+        wait_until(lambda: self.log.exists() and text in self.log.read_text())
 
     def use_daemon(self, pid: int, tokens: Path) -> None:
         trust = ssl.create_default_context(cafile=str(self.authority.path))
@@ -132,7 +133,7 @@ class FileAccessTests(Case):
             for each in nodes:
                 self.addCleanup(each.close, 0)
                 each.start()
-                Daemon.wait_until(lambda each=each: each.connected)
+                wait_until(lambda each=each: each.connected)
             nodes[1].close(TIMEOUT_S)
             nodes[0].emit(confirm_of(2))
             hear_events(ws, 1)
@@ -144,24 +145,24 @@ class FileAccessTests(Case):
             for path in ("/", "/unknown", *paths):
                 if path == "/ready":
                     # On a busy machine, it is 503 while a commit is slow.
-                    Daemon.wait_until(lambda: http.get("/ready").status_code == 200)
+                    wait_until(lambda: http.get("/ready").status_code == 200)
                 else:
                     self.assertLess(http.get(path, params={"from": 0}).status_code, 500, path)
             tokens.write_text(f"{TOKEN}-2")
-            Daemon.wait_until(lambda: http.get("/api/stats").status_code == 401)
+            wait_until(lambda: http.get("/api/stats").status_code == 401)
 
         if "read the log in" in self.log.read_text():
             self.server.ask("CLIENT", "KILL", "TYPE", "normal")
             self.wait_for_line("the log in Redis is available again")
             # The process now creates a new daemon, with a new gRPC thread.
             self.server.ask("FLUSHALL")
-            Daemon.wait_until(lambda: self.log.read_text().count("listening:") == 2)
+            wait_until(lambda: self.log.read_text().count("listening:") == 2)
         self.log_text = self.log.read_text()
         self.log.unlink()
         os.kill(pid, signal.SIGHUP)
-        Daemon.wait_until(self.log.exists)
+        wait_until(self.log.exists)
         os.kill(pid, signal.SIGUSR1)
-        Daemon.wait_until(Path(f"{self.log}.1").exists)
+        wait_until(Path(f"{self.log}.1").exists)
         nodes[0].close(0)
 
 

@@ -23,6 +23,7 @@ from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, close_o
 from tests.support.processes.reverse_proxies import GUIDE, Balancer
 from tests.support.processes.shared_case import SharedCase
 from tests.support.tcp_proxy import Proxy
+from tests.support.waiting import wait_until
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
@@ -322,7 +323,7 @@ class RefusedWritesTests(SharedCase):
             return sum(map(int, re.findall(r"(?:OOM|READONLY|NOREPLICAS):count=(\d+)", self.server.ask("INFO", "all"))))
 
         before = refused()
-        Daemon.wait_until(lambda: refused() >= before + count)
+        wait_until(lambda: refused() >= before + count)
 
     def test_nodes_stay_connected_and_their_events_are_stored_once(self) -> None:
         self.redis()

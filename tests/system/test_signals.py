@@ -13,6 +13,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
 from tests.support.programs import program
+from tests.support.waiting import wait_until
 
 HANDSHAKE = (
     b"GET /ws/events HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
@@ -76,10 +77,10 @@ class HangupTests(SynchronousTestCase):
         process = Child([*TWISTD, "--logfile", str(path), "vizd", "--port=0", "--grpc-port=0"], env=environment())
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
-        Daemon.wait_until(lambda: path.exists() and "listening" in path.read_text())
+        wait_until(lambda: path.exists() and "listening" in path.read_text())
         path.rename(path.with_suffix(".1"))
         process.send_signal(signal.SIGHUP)
-        Daemon.wait_until(path.exists)
+        wait_until(path.exists)
         process.send_signal(signal.SIGTERM)
         self.assertEqual(process.wait(TIMEOUT_S), 0)
         self.assertIn("stopped", path.read_text())
@@ -161,9 +162,9 @@ class FirstProcessTests(SynchronousTestCase):
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         children = Path(f"/proc/{process.pid}/task/{process.pid}/children")
-        Daemon.wait_until(lambda: bool(children.read_text()))
+        wait_until(lambda: bool(children.read_text()))
         pid = int(children.read_text())
-        Daemon.wait_until(lambda: _has_handler(pid, signal.SIGTERM))
+        wait_until(lambda: _has_handler(pid, signal.SIGTERM))
         os.kill(pid, signal.SIGTERM)
         self.assertEqual(process.wait(TIMEOUT_S), 128 + signal.SIGTERM)
 

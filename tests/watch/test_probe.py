@@ -12,7 +12,8 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.ports import reserved_port
-from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.waiting import wait_until
 from tests.support.watch.server import NodeServer, encode_view, metrics_text
 from vizd.client.thread import PublisherThread
 from vizd.watch.answers import Outcomes, RequestTotals, View, WrongAnswer
@@ -54,7 +55,7 @@ class ProbeTests(SynchronousTestCase):
     def test_the_call_is_cancelled_after_the_first_view(self) -> None:
         async def ask(probe: Probe) -> View:
             view = await probe.view()
-            await asyncio.to_thread(Daemon.wait_until, lambda: not self.node.open_calls)
+            await asyncio.to_thread(wait_until, lambda: not self.node.open_calls)
             return view
 
         self.node.describe({3: True, 4: False}, 17, {"db-2": "suspect"})
@@ -79,7 +80,7 @@ class ProbeTests(SynchronousTestCase):
 
         async def ask(probe: Probe) -> None:
             await probe.view()
-            await asyncio.to_thread(Daemon.wait_until, lambda: not is_connected())
+            await asyncio.to_thread(wait_until, lambda: not is_connected())
 
         with socket.create_connection((self.address.host, self.address.grpc_port)):
             self.assertTrue(is_connected())

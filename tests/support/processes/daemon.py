@@ -10,7 +10,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -24,10 +23,12 @@ from tests.support.ports import reserved_port
 from tests.support.processes import preloaded
 from tests.support.processes.child import Child
 from tests.support.processes.preloaded import PreloadedProcess
+from tests.support.waiting import TIMEOUT_S, source_of, wait_until
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse, VizEvent
 
 HEARTBEAT_S = 0.9
-TIMEOUT_S = 60
+LAST_LINES = 30
+"""A failed wait shows so many lines of the output: enough for a traceback, and few enough for one screen."""
 LISTENING = r"listening: https?://\S+:(\d+) and gRPC on \S+:(\d+)"
 TWISTD_OPTIONS = ["-n", "--pidfile="]
 RUN_TWISTD = "from twisted.scripts.twistd import run; run()"
@@ -155,29 +156,41 @@ class Daemon:
             response = connection.getresponse()
             return response.status, json.loads(response.read() or b"null")
 
-    @staticmethod
-    def wait_until(is_so: Callable[[], bool], timeout_s: float = TIMEOUT_S) -> None:
-        """Return as soon as ``is_so`` returns true."""
-        give_up_s = time.monotonic() + timeout_s
-        while not is_so():
-            assert time.monotonic() < give_up_s
-            time.sleep(0.02)  # Leaves the processor to the daemon.
+    def wait_until(self, is_so: Callable[[], bool], timeout_s: float = TIMEOUT_S) -> None:
+        """Return as soon as ``is_so`` returns true. A timeout shows its source code and the end of the output."""
+        wait_until(is_so, timeout_s, explain=lambda: self._with_last_lines(source_of(is_so)))
 
-    def wait_for_stats(self, wanted: Callable[[dict[str, Any]], bool]) -> None:
+    def wait_for_stats(self, wanted: Callable[[dict[str, Any]], bool], timeout_s: float = TIMEOUT_S) -> None:
         """Request the stats until ``wanted`` returns true for them."""
-        give_up_s = time.monotonic() + TIMEOUT_S
-        while not wanted(stats := self.get("/api/stats")[1]):
-            assert time.monotonic() < give_up_s, stats
-            time.sleep(0.02)  # Leaves the processor to the daemon.
+        self._wait_for_answer("/api/stats", wanted, timeout_s)
 
-    def wait_until_degraded(self, why: str) -> None:
+    def wait_until_degraded(self, why: str, timeout_s: float = TIMEOUT_S) -> None:
         """Wait until ``/health`` has a reason with this text. On a busy machine, it can have other ones before."""
 
-        def is_reported() -> bool:
-            health = self.get("/health")[1]
+        def is_reported(health: dict[str, Any]) -> bool:
             return health["status"] == "degraded" and any(why in each for each in health["reasons"])
 
-        self.wait_until(is_reported)
+        self._wait_for_answer("/health", is_reported, timeout_s, what=f"the status degraded, with the reason {why!r}")
+
+    def _wait_for_answer(self, target: str, wanted: Callable[[Any], bool], timeout_s: float, what: str = "") -> None:
+        """Request ``target`` until ``wanted`` returns true for the answer. A timeout also shows the last answer."""
+        answer = None
+
+        def is_wanted() -> bool:
+            nonlocal answer
+            _, answer = self.get(target)
+            return wanted(answer)
+
+        def explain() -> str:
+            condition = what or source_of(wanted)
+            return self._with_last_lines(f"{condition}\nthe last answer of {target}: {answer}")
+
+        wait_until(is_wanted, timeout_s, explain)
+
+    def _with_last_lines(self, text: str) -> str:
+        with self._changed:
+            last_lines = self.lines[-LAST_LINES:]
+        return "\n".join([text, "the last lines of the daemon:", *last_lines])
 
     def watch(self, query: str = "?json=true&state=false", **options: Any) -> ClientConnection:
         """Open a WebSocket, by default without the state."""

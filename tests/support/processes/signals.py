@@ -6,7 +6,7 @@ The same happens by chance if a signal arrives just before that call. Python run
 import ctypes
 from pathlib import Path
 
-from tests.support.processes.daemon import Daemon
+from tests.support.waiting import wait_until
 
 __all__ = ["signal_other_thread"]
 
@@ -18,5 +18,5 @@ def signal_other_thread(pid: int, number: int) -> None:
     def others() -> list[int]:
         return [int(each.name) for each in threads.iterdir() if int(each.name) != pid]
 
-    Daemon.wait_until(lambda: bool(others()) and "State:\tS" in (threads / f"{pid}/status").read_text())
+    wait_until(lambda: bool(others()) and "State:\tS" in (threads / f"{pid}/status").read_text())
     assert ctypes.CDLL(None).tgkill(pid, others()[0], number) == 0
