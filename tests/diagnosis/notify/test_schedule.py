@@ -553,6 +553,13 @@ class RepeatedIdTests(ScheduleCase):
         self.take_over(opened("x", "warning"))
         self.assertEqual(self.during(60), [])
 
+    def test_the_earlier_end_still_arrives_with_its_link(self) -> None:
+        self.take_over(opened("x", "warning"))
+        self.receiver = "other"
+        message = self.message()
+        self.assertEqual(message.title, "prod-eu: ENDED: x.")
+        self.assertEqual(message.body.splitlines()[-1], "https://viz.example/?incident=x")
+
     def test_an_incident_that_is_merged_into_it_does_not_end(self) -> None:
         self.restart(opened("x"), opened("part"))
         self.assertEqual(self.title(), "CRITICAL: part.")

@@ -99,7 +99,7 @@ def compose(
     lines += _lines_about_others(others, news, still_open)
     link = ""
     if public_url:
-        link = f"\n\n{public_url}/?incident={quote(first.id, safe='')}"
+        link = f"\n\n{public_url}/?incident={quote(first.incident_id, safe='')}"
     # Only the text is shortened, so that the link works.
     text = _shortened(_plain("\n".join(lines)), MAX_MESSAGE_CHARACTERS - len(title) - len(link))
 

@@ -22,6 +22,8 @@ _BACK_S = 60
 """A node that fails again within this time of its return has the same fault."""
 _BACK_FROM_LOOP_S = 115
 """The same in a restart loop. The end of a node that has worked for 2 minutes always pages."""
+_ENDED_MARK = ".ended-"
+"""Follows the id of the incident in that of a notice that ``release_id`` has renamed."""
 
 
 class Knowledge(msgspec.Struct):
@@ -89,6 +91,11 @@ class Notice(msgspec.Struct):
     advice: list[str] = []
     deaths: int = 0
     reported_nodes: dict[int, float | None] | None = None
+
+    @property
+    def incident_id(self) -> str:
+        """The id of its incident, which is its own id until ``release_id``."""
+        return self.id.partition(_ENDED_MARK)[0]
 
     @property
     def stake(self) -> Stake:
@@ -183,6 +190,10 @@ class Notice(msgspec.Struct):
         self.is_lost = True
         self.lines = ["The daemon has lost this incident. The problem may still last."]
         self.advice = []
+
+    def release_id(self) -> None:
+        """Take another id after the end, so that a new notice can have this one."""
+        self.id = f"{self.id}{_ENDED_MARK}{self.ended_s:.0f}"
 
     def reopen(self) -> None:
         """Undo ``end_as_lost``. For a receiver that may know the end, the next ``update`` makes it a new incident."""

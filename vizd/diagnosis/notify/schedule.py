@@ -159,7 +159,7 @@ class Schedule:
         earlier = notices.get(incident_id)
         if earlier is not None and earlier.level == ENDED and not earlier.is_lost:
             # A receiver has not confirmed that end yet, so its notice continues under another id.
-            earlier.id = f"{incident_id}.ended-{earlier.ended_s:.0f}"
+            earlier.release_id()
             notices[earlier.id] = notices.pop(incident_id)
             self._note_change()
 
