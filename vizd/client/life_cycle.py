@@ -29,7 +29,6 @@ from vizd.client.disk_probe import DiskProbe
 from vizd.client.fork_lock import FORK_LOCK, holds_fork_lock
 from vizd.client.outbox import Outbox
 from vizd.client.sender import Sender
-from vizd.client.stats import PublisherStats
 from vizd.client.thread import PublisherThread
 
 __all__ = ["LifeCycle"]
@@ -62,10 +61,7 @@ _OPEN = (_State.NEW, _State.RUNNING)
 
 
 class _Publisher(Protocol):
-    """The public members that a flush or a close uses. A subclass may override them, as to emit a last event."""
-
-    @property
-    def stats(self) -> PublisherStats: ...
+    """The public coroutines that a flush or a close calls. A subclass may override them, as to emit a last event."""
 
     async def wait_flushed(self, timeout_s: float) -> bool: ...
 
@@ -298,7 +294,7 @@ class LifeCycle:
     @property
     def _has_lost_events(self) -> bool:
         """Whether an event was rejected or dropped."""
-        stats = self._publisher.stats
+        stats = self._sender.stats
         return bool(stats.rejected or stats.events.dropped_total)
 
     def _warn_if_unsendable(self) -> None:
