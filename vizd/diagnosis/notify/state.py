@@ -10,7 +10,7 @@ from vizd.diagnosis.notify.pace import Pace
 from vizd.diagnosis.notify.stake import ENDED
 from vizd.diagnosis.notify.state_v1 import OldReceiver, OldState
 
-__all__ = ["Addressee", "State", "decode_state", "is_joinable", "is_newer", "join_states"]
+__all__ = ["Addressee", "State", "decode_state", "is_joinable", "join_states"]
 
 _FORMAT = 2
 """The format that is written. ``state_v1`` converts the first one."""
@@ -78,16 +78,6 @@ def is_joinable(stored: bytes) -> bool:
     except (msgspec.DecodeError, UnicodeDecodeError):
         return False
     return True
-
-
-def is_newer(stored: bytes, other: bytes) -> bool:
-    """Return whether a state was stored later than another one; false if one of them can't be read."""
-    try:
-        state = msgspec.json.decode(stored, type=State)
-        other_state = msgspec.json.decode(other, type=State)
-    except (msgspec.DecodeError, UnicodeDecodeError):
-        return False
-    return state.now_s > other_state.now_s
 
 
 def join_states(first: bytes, second: bytes) -> bytes:

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
 
-from vizd.diagnosis.notify.state import is_joinable, is_newer, join_states
+from vizd.diagnosis.notify.state import is_joinable, join_states
 from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
 
@@ -248,7 +248,7 @@ class RedisStore(Store):
     def __init__(self, connection: Callable[[], _Connection], memory: Memory) -> None:
         """
         :param connection: returns the connection of the log, and raises an error while there is none.
-        :param memory: has a copy of the state while this daemon sends, for the case that Redis loses data.
+        :param memory: has a copy of the state while this daemon sends, for the case that Redis restarts empty.
         """
         self._copy = memory.incidents
         self._connection = connection
@@ -266,10 +266,8 @@ class RedisStore(Store):
     async def load(self) -> bytes:
         with self._redis() as redis:
             state: bytes | None = await redis.call("HGET", _KEY, "state")
-        copy = await self._copy.load()
-        # After a restart from a snapshot, the state in Redis can count a new death as reported.
-        if not state or is_newer(copy, state):
-            state = copy
+        if not state:
+            state = await self._copy.load()
         await self._copy.save(state)
         return state
 
