@@ -7,9 +7,10 @@ const plainFetch = window.fetch;
 window.fetch = async (url, options) => {
     if (window.isRepaired || !String(url).includes("%s")) return plainFetch(url, options);
     window.hasFailed = true;
-    return Response.json({error: {message: "it is refused"}}, {status: %d});
+    return Response.json({error: {code: "%s", message: "it is refused"}}, {status: %d});
 };
 """
+_CODES = {400: "parameter", 503: "busy"}
 
 
 class FailedRequestTests(PageTestCase):
@@ -24,7 +25,8 @@ class FailedRequestTests(PageTestCase):
 
     def fail_requests(self, part_of_url: str, status: int) -> None:
         """From the next visit on, answer the matching requests with an error."""
-        self.page.command("Page.addScriptToEvaluateOnNewDocument", source=_FAIL_REQUESTS % (part_of_url, status))
+        script = _FAIL_REQUESTS % (part_of_url, _CODES[status], status)
+        self.page.command("Page.addScriptToEvaluateOnNewDocument", source=script)
 
     def wait_for_text(self, part: str, text: str) -> None:
         self.page.wait_for(f"the part {part} has {text!r}", lambda: text in self.page.part(part))

@@ -8,7 +8,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.support.events.decoded import event_json
 from tests.support.page.case import SHARDS, DeadNodeCase, PageTestCase, alive, elected
-from tests.support.page.chromium import Page
+from tests.support.page.chromium import HIDE_TAB, Page
 from tests.support.page.event_table import EventTable
 from tests.support.tcp_proxy import Proxy
 
@@ -56,11 +56,6 @@ step.click()
 step.click()
 """
 _ICON = "return document.querySelector('link[rel=icon]').href"
-_HIDE = """
-Object.defineProperty(document, 'hidden', {get: () => true})
-window.requestAnimationFrame = () => 1
-"""
-"""What a browser does with the page of a tab in the background: it is not drawn."""
 _ALLOW_NOTIFICATIONS = """
 window.notifications = []
 window.Notification = class {
@@ -322,7 +317,7 @@ class BackgroundTests(PageTestCase):
         page = self.open()
         page.wait_for("all is well", lambda: page.driver.title == "All 3 nodes are up - NoriKV")
         icon = page.run(_ICON)
-        page.run(_HIDE + _ALLOW_NOTIFICATIONS)
+        page.run(HIDE_TAB + _ALLOW_NOTIFICATIONS)
         nodes[2].close(0)
         self.tell(nodes[0], event_json("Swim.Confirm", node=3))
         page.wait_for("the title names the dead node", lambda: page.driver.title == "✖ Node 3 died - NoriKV")

@@ -23,7 +23,7 @@ const PHONE_WIDTH = 720;
 const USUAL_PLOT_WIDTH = 800;
 /** An answer about an earlier time is shown for times this near to it. Playback moves on while the next one loads. */
 const PAST_HOLDS_MS = 1_500;
-/** If a proxy blocks the stream, the daemon counts as available for this long after each HTTP answer. */
+/** If a proxy blocks the stream, the daemon counts as available for this long after each answer with its data. */
 const ANSWERED_WITHIN_MS = 4_000;
 /** By the version that the nodes of the simulator and of a replay report, what the page calls their cluster. */
 const ORIGINS = { [NODE_VERSIONS.simulator]: "Simulated cluster", [NODE_VERSIONS.replay]: "Replayed recording" };

@@ -52,7 +52,7 @@ test("after a failed request for a past storage, that of another time is not sho
   await present;
   page.time.goTo(BASE - 30_000);
   const past = storages.fetch();
-  requests[1]({ error: "parameter", message: "at: invalid" }, { status: 400 });
+  requests[1]({ error: { code: "parameter", message: "at: invalid" } }, { status: 400 });
   await past;
   assert.equal(page.store.storages.size, 0);
   assert.match(storages.whyMissing(1), /^Not loaded/);

@@ -23,7 +23,13 @@ from tests.support.page.content import NOTE_FIRST_DATA, PATIENCE_S, PageContent
 from tests.support.page.random_delays import DELAY_AT_RANDOM
 from tests.support.programs import program
 
-__all__ = ["Page", "open_page"]
+__all__ = ["HIDE_TAB", "Page", "open_page"]
+
+HIDE_TAB = """
+Object.defineProperty(document, 'hidden', {get: () => true})
+window.requestAnimationFrame = () => 1
+"""
+"""What a browser does with the page of a tab in the background: it is not drawn."""
 
 _HEADLESS_SHELL = Path("/usr/lib/chromium/chromium-headless-shell")
 """Debian's Chromium without its user interface, which needs much less CPU time. The script of this name on the path

@@ -58,7 +58,8 @@ export class LogReader {
   /** Request what is missing around the place, and later around the `shown` row. */
   readAround(/** @type {Row} */ shown) {
     const { data, request } = this;
-    if (request.isWaiting || request.failureText) return;
+    const hasPermanentError = request.error && !request.canRetry;
+    if (request.isWaiting || hasPermanentError) return;
     if (!this.isReady) {
       this.#read(this.#hasOlder ? "newer" : "older");
       return;

@@ -1,4 +1,5 @@
 /** HTTP requests to the daemon, with their timeout and the token. `requests.js` helps views to repeat them. */
+import { canCheck, isFromDaemon } from "./answer-check.js";
 
 const TOKEN_KEY = "norikv-viz-token";
 /** A request fails if no data arrives for this time. A long answer on a slow link can take any time. */
@@ -9,17 +10,28 @@ const CHECK_EVERY_MS = 5_000;
 const MAX_CHECKS = 120;
 /** As in the daemon, a range that has ended this long ago is about the past. */
 const PRESENT_MS = 5_000;
+/** The daemon's error codes after which it is useless to repeat a request. */
+const PERMANENT_CODES = ["parameter", "not_found", "gone", "UNAUTHENTICATED"];
 
-/** A failed request: `status` is the HTTP status (0: no answer), `message` is the daemon's error text. */
+/**
+ * A failed request: `status` is the HTTP status (0: no answer), and `message` and `code` are from the daemon's error.
+ * A proxy can answer with any status, so only the code says what the daemon means.
+ */
 export class ApiError extends Error {
-  constructor(status, message) {
+  constructor(status, message, code = undefined) {
     super(message);
     this.status = status;
+    this.code = code;
   }
 
-  /** Whether a later request may succeed: there was no answer, too many requests, or an error in the daemon. */
+  /** Whether a later request may succeed. That includes all errors of a proxy. */
   get isTemporary() {
-    return this.status === 0 || this.status === 429 || this.status >= 500;
+    return !PERMANENT_CODES.includes(this.code);
+  }
+
+  /** Whether the daemon or a proxy has refused the request, for another reason than too many requests. */
+  get isRefusal() {
+    return this.status >= 400 && this.status < 500 && this.status !== 429;
   }
 }
 
@@ -45,7 +57,7 @@ export const token = {
   },
 };
 
-/** When the daemon last answered a request, by `performance.now()`, and the time that the answer named, in ms. */
+/** When an answer with data of the daemon last arrived, by `performance.now()`, and the daemon's time then, in ms. */
 export const answered = { at: -Infinity, serverMs: NaN };
 
 /**
@@ -53,7 +65,16 @@ export const answered = { at: -Infinity, serverMs: NaN };
  * `signal` aborts.
  */
 export async function get(path, parameters = {}, signal = undefined) {
-  return request(path, (response) => response.json(), { parameters, signal });
+  const read = async (response, headersAt) => {
+    const clockOffsetMs = Date.parse(response.headers.get("Date")) - headersAt;
+    return { answer: await response.json(), clockOffsetMs };
+  };
+  const { answer, clockOffsetMs } = await request(path, read, { parameters, signal });
+  if (!canCheck(path)) return answer;
+  if (!isFromDaemon(path, answer)) throw new ApiError(0, "the answer is not from the daemon");
+  answered.at = performance.now();
+  answered.serverMs = answered.at + clockOffsetMs;
+  return answer;
 }
 
 /** The parameters `from` and `to` for a range that includes [from, to]. The daemon accepts only whole numbers. */
@@ -98,7 +119,7 @@ async function receiveAll(response, arrived) {
 }
 
 /**
- * GET `path`, and return what `read` makes of the response.
+ * GET `path`, and return what `read` makes of the response and the time at which its headers arrived.
  * @param {{parameters?: object, signal?: AbortSignal, progress?: (bytes: number) => void, waiting?: () => void}} options
  */
 async function request(path, read, options = {}) {
@@ -115,25 +136,23 @@ async function request(path, read, options = {}) {
     progress?.(bytes);
   };
   let response;
-  let body;
+  let refusal;
   try {
     response = await fetch(url, { headers, signal: abortSignal, cache: "no-store" });
-    answered.at = performance.now();
-    answered.serverMs = Date.parse(response.headers.get("Date"));
-    if (response.ok) return await read(await receiveAll(response, arrived));
-    // The error page of a proxy is no JSON.
-    body = await response.json().catch(() => ({}));
+    const headersAt = performance.now();
+    if (response.ok) return await read(await receiveAll(response, arrived), headersAt);
+    refusal = await errorOf(response);
   } catch (error) {
     if (signal?.aborted) throw error;
     if (silence.signal.aborted) throw new ApiError(0, `no data has arrived for ${SILENCE_MS / 1_000} s`);
-    if (response) throw new ApiError(0, "the answer of the daemon is incomplete");
+    if (response) throw new ApiError(0, "the answer is incomplete, or not from the daemon");
     throw new ApiError(0, "the daemon can’t be reached");
   } finally {
     silence.stop();
   }
   // If the user has entered another token meanwhile, try again with that one.
-  if (needsToken(body) && token.get() !== sentToken) return request(path, read, options);
-  throw new ApiError(errorStatus(response, body), body.error?.message ?? `HTTP ${response.status}`);
+  if (needsToken(refusal) && token.get() !== sentToken) return request(path, read, options);
+  throw new ApiError(errorStatus(response, refusal), refusal.message ?? `HTTP ${response.status}`, refusal.code);
 }
 
 /** Whether a request has the time `at`, or a range that has ended. Others must fail soon, or a live view would stand. */
@@ -189,11 +208,17 @@ class SilenceTimeout {
   }
 }
 
-const needsToken = (body) => body.error?.code === "UNAUTHENTICATED";
+/** The `code` and the `message` of the daemon's error. The error page of a proxy has neither, and may be no JSON. */
+async function errorOf(response) {
+  const body = await response.json().catch(() => undefined);
+  return body?.error ?? {};
+}
 
-function errorStatus(response, body) {
+const needsToken = (refusal) => refusal.code === "UNAUTHENTICATED";
+
+function errorStatus(response, refusal) {
   // Behind a proxy with a password, the daemon refuses a token with 403.
-  if (needsToken(body)) return 401;
+  if (needsToken(refusal)) return 401;
   // A 401 without the daemon's error is from the proxy, and a token would not help.
   return response.status === 401 ? 0 : response.status;
 }

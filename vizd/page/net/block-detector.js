@@ -28,7 +28,8 @@ export class BlockDetector {
   }
 
   socketFailed() {
-    this.#failures = this.hasAnswered ? this.#failures + 1 : 0;
+    // Only a socket that opens ends a block. If the daemon is down meanwhile, the page keeps polling for its return.
+    if (!this.isBlocked) this.#failures = this.hasAnswered ? this.#failures + 1 : 0;
     this.#failedAt = performance.now();
   }
 }

@@ -56,7 +56,7 @@ export class Connection {
     return this.isOpen && !this.isStale;
   }
 
-  /** Whether the daemon answers requests, but no WebSocket reaches it. */
+  /** Whether WebSockets have failed while the daemon answered requests, and none has opened since. */
   get isBlocked() {
     return this.#blockDetector.isBlocked;
   }

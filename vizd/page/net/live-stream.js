@@ -110,6 +110,8 @@ export class LiveStream {
     if (this.#wasDisconnected && !isDisconnected) page.fetches.makeAllDue();
     this.#wasDisconnected = isDisconnected;
     page.invalidate();
+    // A hidden tab gets no frames, but its title must change.
+    page.scene.tab.draw();
   }
 
   #onRefused() {

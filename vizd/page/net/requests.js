@@ -17,9 +17,9 @@ export class Latest {
     return this.error?.isTemporary ?? false;
   }
 
-  /** What a view says in place of its data after an error that is not temporary; else undefined. */
+  /** What a view says in place of its data after a refusal, even if the request is repeated; else undefined. */
   get failureText() {
-    return this.error && !this.canRetry ? `Not loaded: ${this.error.message}` : undefined;
+    return this.error?.isRefusal ? `Not loaded: ${this.error.message}` : undefined;
   }
 
   /** Cancel the newest request if it waits, and forget its error. */

@@ -5,8 +5,8 @@ import { Latest } from "./requests.js";
 const RETRY_MS = 2_000;
 /** This near to the start of the buffer, the daemon may have no state. */
 const MARGIN_MS = 2_000;
-/** The HTTP status for a time that the log no longer has. */
-const GONE = 410;
+/** The daemon's error code for a time that the log no longer has. */
+const GONE = "gone";
 
 export class StorageFetch {
   /** By open node, its request. */
@@ -30,7 +30,7 @@ export class StorageFetch {
   /** What the page says in place of the storage of a node, while it has none. */
   whyMissing(node) {
     const request = this.#requests.get(node);
-    if (this.#isTooEarly || request?.error?.status === GONE) return "not stored";
+    if (this.#isTooEarly || request?.error?.code === GONE) return "not stored";
     return request?.failureText ?? "loading";
   }
 

@@ -2,6 +2,7 @@
 import { urlOf } from "./api.js";
 
 const FILES = ["static/main.min.js", "static/main.min.css"];
+const FILE_TYPES = /javascript|css/;
 const TIMEOUT_MS = 15_000;
 
 /** The ETags of `FILES` at the first call, which stand for the version that is running. */
@@ -21,7 +22,10 @@ async function tagOf(path) {
   try {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     const response = await fetch(urlOf(path, ""), { method: "HEAD", signal, cache: "no-store" });
-    return response.ok ? response.headers.get("ETag") : undefined;
+    // The sign-in page of a proxy can have an ETag too. A reload would show that page, and never return from it.
+    const type = response.headers.get("Content-Type");
+    const isAnotherFile = type !== null && !FILE_TYPES.test(type);
+    return response.ok && !isAnotherFile ? response.headers.get("ETag") : undefined;
   } catch {
     return undefined;
   }

@@ -1,0 +1,93 @@
+"""The page and the wall while nginx answers in place of the daemon."""
+
+import re
+from pathlib import Path
+
+from tests.support.events.decoded import event_json
+from tests.support.page.case import PageTestCase, alive
+from tests.support.page.chromium import HIDE_TAB, Page
+from tests.support.processes.reverse_proxies import Nginx
+
+_SERVER = """
+map $http_upgrade $vizd_connection { default upgrade; "" ""; }
+server {
+    listen PORT;
+    location / {
+        if (-f "NO_ROUTE") { return 404; }
+        proxy_pass http://127.0.0.1:DAEMON;
+        proxy_set_header Host $http_host;
+        proxy_http_version 1.1;
+        proxy_set_header Upgrade UPGRADE;
+        proxy_set_header Connection $vizd_connection;
+    }
+}
+"""
+"""While the file ``NO_ROUTE`` exists, nginx answers each request with 404."""
+ALL_UP = "All 3 nodes are up - NoriKV"
+NO_DATA = "No data - NoriKV"
+SEVERAL_RETRIES_S = 6
+"""In this time, enough sockets fail for the page to decide whether only WebSockets are blocked."""
+
+
+def seconds_without_data(headline: str) -> float:
+    """Return for how long a headline says that the page has had no data; 0 if it does not say so."""
+    found = re.match(r"This page has had no data for ([\d.]+) s", headline)
+    return float(found[1]) if found else 0
+
+
+class NginxTests(PageTestCase):
+    # The browser reports each failed request, and the page cannot prevent that.
+    forgiven = r"net::ERR_|WebSocket connection to \S+ failed|status of (404|410|502)"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.no_route = Path(self.mktemp()).absolute()
+        self.connect_nodes()
+
+    def connect_nodes(self) -> None:
+        self.nodes = [self.connect(number, f"node-{number}") for number in (1, 2, 3)]
+        for number, node in enumerate(self.nodes, 1):
+            self.tell(node, alive(number))
+
+    def open_behind_nginx(self, path: str, *, passes_websockets: bool = True) -> Page:
+        replacements = {
+            "DAEMON": str(self.daemon.http_port),
+            "UPGRADE": "$http_upgrade" if passes_websockets else '""',
+            "NO_ROUTE": str(self.no_route),
+        }
+        nginx = Nginx(_SERVER, replacements)
+        self.addCleanup(nginx.close)
+        page = self.open(path, port=nginx.ports[0])
+        page.wait_for("all is well", lambda: page.driver.title == ALL_UP)
+        return page
+
+    def test_the_wall_has_no_data_from_the_death_of_the_daemon_until_its_return(self) -> None:
+        page = self.open_behind_nginx("/?wall")
+        self.daemon.kill()
+        page.wait_for("it stays grey", lambda: seconds_without_data(page.text("#wall h1")) >= SEVERAL_RETRIES_S)
+        self.assertEqual((page.mode, page.driver.title), ("stale", NO_DATA))
+
+        self.daemon = self.start_daemon("--port", str(self.daemon.http_port))
+        self.connect_nodes()
+        page.wait_for("it is live again", lambda: page.mode == "live" and page.driver.title == ALL_UP)
+
+    def test_the_title_of_a_background_tab_has_no_data_after_the_death_of_the_daemon(self) -> None:
+        page = self.open_behind_nginx("/")
+        page.run(HIDE_TAB)
+        self.daemon.kill()
+        page.wait_for("the title says so", lambda: page.driver.title == NO_DATA)
+
+    def test_a_page_that_polls_has_no_data_during_a_404_and_then_shows_a_death(self) -> None:
+        page = self.open_behind_nginx("/?events=true", passes_websockets=False)
+        page.wait_for("it polls", lambda: "New data arrives every 2 s" in page.part("second"))
+        self.no_route.touch()
+        page.wait_for("it has no data", lambda: seconds_without_data(page.part("headline")))
+        self.assertNotIn("New data arrives", page.part("second"))
+        page.wait_for("the table says why", lambda: "Not loaded: HTTP 404" in page.part("events"))
+
+        self.no_route.unlink()
+        self.nodes[2].close(0)
+        self.tell(self.nodes[0], event_json("Swim.Confirm", node=3))
+        page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 3 died"))
+        page.wait_for("the table has its event", lambda: "Confirm" in page.text(".event-scroller"))
+        page.wait_for("it is live", lambda: page.mode == "live")
