@@ -25,6 +25,8 @@ const USUAL_PLOT_WIDTH = 800;
 const PAST_HOLDS_MS = 1_500;
 /** If a proxy blocks the stream, the daemon counts as available for this long after each answer with its data. */
 const ANSWERED_WITHIN_MS = 4_000;
+/** On a slow link, the duration of that request is added, up to this limit. So a dead daemon shows within 10 s. */
+const MAX_ADDED_MS = 5_000;
 /** By the version that the nodes of the simulator and of a replay report, what the page calls their cluster. */
 const ORIGINS = { [NODE_VERSIONS.simulator]: "Simulated cluster", [NODE_VERSIONS.replay]: "Replayed recording" };
 
@@ -68,7 +70,8 @@ export class PageState {
 
   /** Whether nothing has been received from the daemon for a while. */
   get isDisconnected() {
-    const isAnswering = this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS;
+    const allowedMs = ANSWERED_WITHIN_MS + Math.min(answered.tookMs, MAX_ADDED_MS);
+    const isAnswering = this.isBlocked && performance.now() - answered.at < allowedMs;
     return (this.connection?.isStale ?? false) && !isAnswering;
   }
 

@@ -57,8 +57,11 @@ export const token = {
   },
 };
 
-/** When an answer with data of the daemon last arrived, by `performance.now()`, and the daemon's time then, in ms. */
-export const answered = { at: -Infinity, serverMs: NaN };
+/**
+ * The last answer with data of the daemon: when it was complete, by `performance.now()`, the daemon's time then, and how
+ * long its request took. All are in ms.
+ */
+export const answered = { at: -Infinity, serverMs: NaN, tookMs: 0 };
 
 /**
  * GET `path`, relative to the page, with the parameters that are not undefined. Throws ApiError, or AbortError if
@@ -69,11 +72,13 @@ export async function get(path, parameters = {}, signal = undefined) {
     const clockOffsetMs = Date.parse(response.headers.get("Date")) - headersAt;
     return { answer: await response.json(), clockOffsetMs };
   };
+  const requestedAt = performance.now();
   const { answer, clockOffsetMs } = await request(path, read, { parameters, signal });
   if (!canCheck(path)) return answer;
   if (!isFromDaemon(path, answer)) throw new ApiError(0, "the answer is not from the daemon");
   answered.at = performance.now();
   answered.serverMs = answered.at + clockOffsetMs;
+  answered.tookMs = answered.at - requestedAt;
   return answer;
 }
 
