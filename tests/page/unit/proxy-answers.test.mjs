@@ -37,6 +37,7 @@ const ANSWERS_OF_PROXIES = {
   "404 with null": Response.json(null, { status: 404 }),
   "404 with an error text": Response.json({ error: "Not Found" }, { status: 404 }),
   "404 with an error object": Response.json({ error: { code: 404, message: "no route" } }, { status: 404 }),
+  "404 with the daemon's code": Response.json({ error: { code: "not_found", message: "no route" } }, { status: 404 }),
 };
 
 for (const [name, response] of Object.entries(ANSWERS_OF_PROXIES)) {

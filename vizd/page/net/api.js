@@ -10,11 +10,11 @@ const CHECK_EVERY_MS = 5_000;
 const MAX_CHECKS = 120;
 /** As in the daemon, a range that has ended this long ago is about the past. */
 const PRESENT_MS = 5_000;
-/** The daemon's error codes after which it is useless to repeat a request. */
+/** The daemon's error codes after which a view does not repeat its request. Others can end with a restart. */
 const PERMANENT_CODES = ["parameter", "not_found", "gone", "UNAUTHENTICATED"];
 
 /**
- * A failed request: `status` is the HTTP status (0: no answer), and `message` and `code` are from the daemon's error.
+ * A failed request: `status` is the HTTP status (0: no usable answer), and `message` and `code` are from the body.
  * A proxy can answer with any status, so only the code says what the daemon means.
  */
 export class ApiError extends Error {
@@ -24,7 +24,7 @@ export class ApiError extends Error {
     this.code = code;
   }
 
-  /** Whether a later request may succeed. That includes all errors of a proxy. */
+  /** Whether a later request may succeed, as after the error of a proxy, whatever its status. */
   get isTemporary() {
     return !PERMANENT_CODES.includes(this.code);
   }
@@ -213,10 +213,14 @@ class SilenceTimeout {
   }
 }
 
-/** The `code` and the `message` of the daemon's error. The error page of a proxy has neither, and may be no JSON. */
+/** The `code` and the `message` of an error in the daemon's format; an empty object for any other body. */
 async function errorOf(response) {
   const body = await response.json().catch(() => undefined);
-  return body?.error ?? {};
+  const { code, message } = body?.error ?? {};
+  if (typeof message !== "string") return {};
+  // Other servers use this format and this code too. In each version of the daemon, the text of a 404 starts alike.
+  if (code === "not_found" && !message.startsWith("there is no ")) return { message };
+  return { code, message };
 }
 
 const needsToken = (refusal) => refusal.code === "UNAUTHENTICATED";
