@@ -91,3 +91,13 @@ class NginxTests(PageTestCase):
         page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 3 died"))
         page.wait_for("the table has its event", lambda: "Confirm" in page.text(".event-scroller"))
         page.wait_for("it is live", lambda: page.mode == "live")
+
+    def test_a_page_that_polls_and_shows_the_past_claims_no_new_data_from_a_dead_daemon(self) -> None:
+        page = self.open_behind_nginx("/", passes_websockets=False)
+        page.wait_for("it polls", lambda: "New data arrives" in page.part("second"))
+        page.press(" ")
+        page.wait_for("the past is shown", lambda: page.part("headline").startswith("At "))
+        page.wait_for("it still polls", lambda: "New data arrives" in page.part("second"))
+        self.daemon.kill()
+        page.wait_for("it is grey", lambda: page.find("html[data-stale]"))
+        self.assertNotIn("New data arrives", page.part("second"))

@@ -93,11 +93,12 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
 }
 
 /** What is wrong with the file, the daemon or the connection. */
-function warningsOf(/** @type {Page} */ { time, degraded, isBlocked, summary }) {
+function warningsOf(/** @type {Page} */ { time, degraded, isBlocked, isDisconnected, summary }) {
   // These are always about the present, of which the headline may say the same.
   const isTold = (reason) => reason.startsWith(withoutStop(summary.title));
   const reasons = time.isLive ? degraded.filter((reason) => !isTold(reason)) : degraded.map((each) => `now: ${each}`);
-  if (!time.file) return isBlocked ? [...reasons, BLOCKED] : reasons;
+  const receivesByPolling = isBlocked && !isDisconnected;
+  if (!time.file) return receivesByPolling ? [...reasons, BLOCKED] : reasons;
   const warnings = [];
   if (time.file.damage.length) warnings.push("this file is damaged or incomplete");
   if (!time.file.exact) warnings.push(INFERRED);
