@@ -2,17 +2,22 @@
 
 import asyncio
 import socket
+import threading
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
+from functools import partial
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
+from socketserver import BaseRequestHandler, TCPServer
 from typing import Any
 
+import grpc.aio
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.tcp_proxy import Proxy
 from tests.support.waiting import wait_until
 from tests.support.watch.server import NodeServer, encode_view, metrics_text
 from vizd.client.thread import PublisherThread
@@ -29,6 +34,15 @@ def _endless(chunk: bytes, pause_s: float) -> Callable[[BaseHTTPRequestHandler],
             time.sleep(pause_s)
 
     return answer
+
+
+class _CallRecorder(grpc.aio.UnaryStreamClientInterceptor):
+    def __init__(self) -> None:
+        self.calls: list[grpc.aio.ClientCallDetails] = []
+
+    async def intercept_unary_stream(self, continuation: Any, details: Any, request: Any) -> Any:
+        self.calls.append(details)
+        return await continuation(details, request)
 
 
 class ProbeTests(SynchronousTestCase):
@@ -51,6 +65,12 @@ class ProbeTests(SynchronousTestCase):
 
     def fails(self, question: Callable[[Probe], Awaitable[Any]], error: type[Exception], text: str) -> None:
         self.assertIn(text, str(self.assertRaises(error, self.ask, question)))
+
+    def record_calls(self) -> list[grpc.aio.ClientCallDetails]:
+        """Return a list that gets each gRPC call that is started from now on."""
+        recorder = _CallRecorder()
+        self.patch(grpc.aio, "insecure_channel", partial(grpc.aio.insecure_channel, interceptors=[recorder]))
+        return recorder.calls
 
     def test_the_call_is_cancelled_after_the_first_view(self) -> None:
         async def ask(probe: Probe) -> View:
@@ -85,6 +105,37 @@ class ProbeTests(SynchronousTestCase):
         with socket.create_connection((self.address.host, self.address.grpc_port)):
             self.assertTrue(is_connected())
         self.ask(ask)
+
+    def test_no_call_is_started_without_a_connection_because_grpc_would_leak_its_memory(self) -> None:
+        calls = self.record_calls()
+        self.ask(Probe.view)
+        self.assertEqual(len(calls), 1)
+
+        silent = socket.create_server((self.address.host, 0))
+        self.addCleanup(silent.close)
+        closing = TCPServer((self.address.host, 0), BaseRequestHandler)
+        self.addCleanup(closing.server_close)
+        threading.Thread(target=closing.serve_forever, args=(0.02,), daemon=True).start()
+        self.addCleanup(closing.shutdown)
+        for port, timeout_s, text, cause in (
+            (reserved_port(), TIMEOUT_S, "refuses connections", "refused"),
+            (closing.server_address[1], TIMEOUT_S, "does not answer with gRPC", ""),
+            (silent.getsockname()[1], 0.05, "does not answer within 0.05 s", "unanswered"),
+        ):
+            self.address = replace(self.address, grpc_port=port)
+            error = self.assertRaises(NoAnswer, self.ask, Probe.view, timeout_s)
+            self.assertIn(text, str(error))
+            self.assertEqual(error.cause, cause)
+        self.assertEqual(len(calls), 1)
+
+    def test_the_time_of_the_connect_counts_towards_the_time_of_the_answer(self) -> None:
+        calls = self.record_calls()
+        proxy = Proxy(self.address.grpc_port)
+        self.addCleanup(proxy.close)
+        proxy.slow(proxy.down, delay_s=0.1)
+        self.address = replace(self.address, grpc_port=proxy.port)
+        self.ask(Probe.view)
+        self.assertLess(calls[0].timeout, TIMEOUT_S - 0.1)
 
     def test_a_closed_http_port_is_named_and_is_no_evidence_about_the_node(self) -> None:
         self.address = replace(self.address, http_port=reserved_port())
