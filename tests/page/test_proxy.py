@@ -1,11 +1,14 @@
 """The page and the wall while nginx answers in place of the daemon."""
 
 import re
+import time
 from pathlib import Path
+from typing import Any
 
 from tests.support.events.decoded import event_json
 from tests.support.page.case import PageTestCase, alive
 from tests.support.page.chromium import HIDE_TAB, Page
+from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.processes.reverse_proxies import Nginx
 
 _SERVER = """
@@ -27,6 +30,10 @@ ALL_UP = "All 3 nodes are up - NoriKV"
 NO_DATA = "No data - NoriKV"
 SEVERAL_RETRIES_S = 6
 """In this time, enough sockets fail for the page to decide whether only WebSockets are blocked."""
+_CLOCK_AN_HOUR_BEHIND = "{ const now = Date.now; Date.now = () => now() - 3_600_000; }"
+_COUNT_REQUESTS = (
+    "return performance.getEntriesByType('resource').filter(each => each.name.includes(arguments[0])).length"
+)
 
 
 def seconds_without_data(headline: str) -> float:
@@ -49,7 +56,12 @@ class NginxTests(PageTestCase):
         for number, node in enumerate(self.nodes, 1):
             self.tell(node, alive(number))
 
-    def open_behind_nginx(self, path: str, *, passes_websockets: bool = True) -> Page:
+    def kill_node_3(self) -> None:
+        self.nodes[2].close(0)
+        self.tell(self.nodes[0], event_json("Swim.Confirm", node=3))
+
+    def start_nginx(self, *, passes_websockets: bool) -> int:
+        """Start nginx in front of the daemon, and return its port."""
         replacements = {
             "DAEMON": str(self.daemon.http_port),
             "UPGRADE": "$http_upgrade" if passes_websockets else '""',
@@ -57,7 +69,10 @@ class NginxTests(PageTestCase):
         }
         nginx = Nginx(_SERVER, replacements)
         self.addCleanup(nginx.close)
-        page = self.open(path, port=nginx.ports[0])
+        return nginx.ports[0]
+
+    def open_behind_nginx(self, path: str, *, passes_websockets: bool = True) -> Page:
+        page = self.open(path, port=self.start_nginx(passes_websockets=passes_websockets))
         page.wait_for("all is well", lambda: page.driver.title == ALL_UP)
         return page
 
@@ -86,8 +101,7 @@ class NginxTests(PageTestCase):
         page.wait_for("the table says why", lambda: "Not loaded: HTTP 404" in page.part("events"))
 
         self.no_route.unlink()
-        self.nodes[2].close(0)
-        self.tell(self.nodes[0], event_json("Swim.Confirm", node=3))
+        self.kill_node_3()
         page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 3 died"))
         page.wait_for("the table has its event", lambda: "Confirm" in page.text(".event-scroller"))
         page.wait_for("it is live", lambda: page.mode == "live")
@@ -101,3 +115,35 @@ class NginxTests(PageTestCase):
         self.daemon.kill()
         page.wait_for("it is grey", lambda: page.find("html[data-stale]"))
         self.assertNotIn("New data arrives", page.part("second"))
+
+    def test_a_page_that_has_just_begun_to_poll_shows_a_death_with_its_next_polls(self) -> None:
+        page = self.open_behind_nginx("/", passes_websockets=False)
+        reload_and_hold_answers(page, "api/incidents")
+        page.wait_for("it polls", lambda: page.run(_COUNT_REQUESTS, "api/timeline"))
+        self.assertEqual(page.run("return requests.sent"), 1, "two requests for the incidents overlap")
+        self.kill_node_3()
+        page.run("performance.clearResourceTimings()")
+        deliver_answers(page)
+        page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 3 died"))
+        # The coverage is polled as often as the summary, so its requests count the polls.
+        self.assertLess(page.run(_COUNT_REQUESTS, "api/coverage"), 5)
+
+    def test_a_page_that_polls_shows_the_time_or_the_ended_incident_of_its_link(self) -> None:
+        def incidents() -> list[dict[str, Any]]:
+            return self.daemon.get("/api/incidents")[1]["incidents"]
+
+        self.kill_node_3()
+        self.daemon.wait_until(lambda: "died" in self.daemon.get("/api/incidents")[1]["summary"]["title"])
+        dead_ms = time.time_ns() // 1_000_000
+        port = self.start_nginx(passes_websockets=False)
+        page = self.open(f"/?at={dead_ms}", port=port)
+        page.wait_for("that time is shown", lambda: re.match(r"At [\d:]+: Node 3 died", page.part("headline")))
+        self.assertIn("No WebSocket", page.part("second"))
+
+        self.tell(self.connect(3, "node-3"), alive(3))
+        self.tell(self.nodes[0], alive(3))
+        self.daemon.wait_until(lambda: all(step["over"] for step in incidents()[0]["steps"]))
+        page.command("Page.addScriptToEvaluateOnNewDocument", source=_CLOCK_AN_HOUR_BEHIND)
+        page.visit(f"http://127.0.0.1:{port}/?incident={incidents()[0]['id']}")
+        page.wait_for("its time is shown", lambda: re.match(r"At [\d:]+: Node 3 ", page.part("headline")))
+        self.assertIn("No WebSocket", page.part("second"))

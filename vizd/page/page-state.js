@@ -158,6 +158,11 @@ export class PageState {
     return !this.time.file && this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
   }
 
+  /** Whether the daemon has told its time, and where its buffer starts or that it is empty. */
+  get isBufferKnown() {
+    return this.time.isKnown && (this.oldestAt !== undefined || this.stats !== undefined);
+  }
+
   /** Whether the page shows a time before the start of the buffer. */
   get isBeforeBuffer() {
     return !this.time.isLive && this.time.instant < this.oldestAt;

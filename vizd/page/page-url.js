@@ -75,18 +75,26 @@ export class PageUrl {
     page.invalidate();
   }
 
-  /** Show the incident that the URL names. Called whenever the incidents have arrived. It acts once after `restore`. */
+  /**
+   * Show the incident that the URL names. Called whenever the incidents, the daemon's time or the start of the buffer
+   * have arrived, which happens in any order. It acts once after `restore`, as soon as it has what it needs.
+   */
   showLinkedIncident() {
     const { page } = this;
+    const { incidents } = page.store;
     const id = this.#linkedIncident;
-    if (!id) return;
+    if (!id || !incidents.isLoaded) return;
+    const linked = incidents.get(id);
+    if (linked && !page.isBufferKnown) return;
     this.#linkedIncident = undefined;
-    const linked = page.store.incidents.get(id);
+    // The user may have left the incident meanwhile.
+    if (page.selection.incident !== id) return;
     const hasLostItsStart = linked?.from_ms < page.oldestAt;
     const isWhole = linked !== undefined && !hasLostItsStart;
+    const isLasting = linked !== undefined && lasts(linked);
     const showsLog = !page.time.file && !LIVE_PAGE;
     // The archive may have what the log has deleted.
-    const mayBeArchived = showsLog && !isWhole && !linked?.open;
+    const mayBeArchived = showsLog && !isWhole && !isLasting;
     if (mayBeArchived) followLink(id, { isPartlyInLog: linked !== undefined });
     if (!linked) return;
     if (!page.time.isLive) {
@@ -94,7 +102,7 @@ export class PageUrl {
       page.time.showStart(linked.from_ms);
       page.fetchShownTime();
       if (page.step && !page.selection.hasEvents) page.goToStep(page.step);
-    } else if (isWhole && !lasts(linked) && !page.selection.hasEvents) {
+    } else if (isWhole && !isLasting && !page.selection.hasEvents) {
       page.openIncident(linked);
     }
   }

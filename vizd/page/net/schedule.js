@@ -11,18 +11,23 @@ const RUNNING = Infinity;
 export class Schedule {
   /** By name, when a request is due, by `performance.now()`. One that is not listed is due now. */
   #dueAt = new Map();
+  /** By name, the interval with which a request was last run. */
+  #intervalsMs = new Map();
   /** @type {() => void} called when the daemon asks for a token */
   onUnauthorized;
 
-  /** Call `request` if it is due. It is due again `everyMs` after it has ended. */
+  /** Call `request` if it is due. It is due again `everyMs` after it has ended, or when its interval becomes shorter. */
   runIfDue(name, everyMs, request) {
+    if (this.isRunning(name)) return;
     const dueAt = this.#dueAt.get(name) ?? 0;
-    if (dueAt <= performance.now()) this.run(name, everyMs, request);
+    const hasShorterInterval = everyMs < this.#intervalsMs.get(name);
+    if (dueAt <= performance.now() || hasShorterInterval) this.run(name, everyMs, request);
   }
 
   /** As `runIfDue`, but now. */
   async run(name, everyMs, request) {
     this.#dueAt.set(name, RUNNING);
+    this.#intervalsMs.set(name, everyMs);
     let waitMs = everyMs;
     try {
       await request();
