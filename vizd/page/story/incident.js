@@ -4,7 +4,8 @@
  */
 import { endOf, lasts } from "../data/incidents.js";
 import { hasAffected, stakeOf } from "../data/stake.js";
-import { formatClock, zoneName } from "../text/clocks.js";
+import { formatClock, formatDate, zoneName } from "../text/clocks.js";
+import { DAY_MS } from "../text/numbers.js";
 import { add, element, part, setAttribute, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
 import { manualAddress, manualLink } from "../ui/manual.js";
 import { drawIncidentRows } from "./incident-list.js";
@@ -84,9 +85,13 @@ export class IncidentStory {
   }
 
   #drawSpan({ from_ms: from }, end) {
-    let span = end === undefined ? `since ${formatClock(from)}` : `${formatClock(from)} to ${formatClock(end)}`;
-    if (!this.#isNarrow) span += ` ${zoneName(from)}`;
-    setText(this.happened.note, span);
+    const { note } = this.happened;
+    const lengthMs = (end ?? this.page.time.now) - from;
+    const hasDates = lengthMs >= DAY_MS;
+    const hasZone = !this.#isNarrow;
+    setAttribute(note, "data-dates", hasDates);
+    if (hasDates) setPieces(note, ...spanWithDates(from, end, hasZone));
+    else setPieces(note, spanWithoutDates(from, end, hasZone));
   }
 
   #drawReachability(then, model) {
@@ -155,6 +160,25 @@ export class IncidentStory {
       paintSpark(canvas, SPARK_WIDTH, points, isOver);
     });
   }
+}
+
+/** `12:07:11 to 12:09:30 UTC`, or `since 12:07:11 UTC` without an `end`. */
+function spanWithoutDates(from, end, hasZone) {
+  const span = end === undefined ? `since ${formatClock(from)}` : `${formatClock(from)} to ${formatClock(end)}`;
+  return hasZone ? `${span} ${zoneName(from)}` : span;
+}
+
+/** The same with dates, for `setPieces`. It may need two lines, and the styles keep each instant on one of them. */
+function spanWithDates(from, end, hasZone) {
+  if (end === undefined) return ["since ", instantPiece(from, hasZone)];
+  // Summer time can begin or end during the incident.
+  const hasTwoZones = hasZone && zoneName(from) !== zoneName(end);
+  return [instantPiece(from, hasTwoZones), " to ", instantPiece(end, hasZone)];
+}
+
+function instantPiece(ms, hasZone) {
+  const text = `${formatDate(ms)} ${formatClock(ms)}`;
+  return ["instant", hasZone ? `${text} ${zoneName(ms)}` : text];
 }
 
 /** The symbol of an effect, by the stakes of its shards. */
