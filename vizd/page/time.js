@@ -19,6 +19,13 @@ const CORRECTED_SHARE = 1 / 8;
 /** Playback becomes live this near to the present. */
 const LIVE_WITHIN_MS = 500;
 
+/** The middle of the part of [from, to] that the longest window holds. */
+export function visibleMiddle(from, to) {
+  const longestMs = WINDOWS_S.at(-1) * 1_000;
+  const visibleEnd = Math.min(to, from + longestMs);
+  return (from + visibleEnd) / 2;
+}
+
 export class Time {
   /** The daemon's time minus `performance.now()`. */
   #offset;

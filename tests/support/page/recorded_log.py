@@ -1,6 +1,6 @@
 """Writes the data directory of a daemon that has run for a while."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from pathlib import Path
 
 from twisted.internet.defer import ensureDeferred
@@ -29,18 +29,27 @@ def _stream_marks(facets: Iterable[Facet]) -> Iterator[PublisherMark]:
             yield mark(facet.nodes[0], connected=False, end=SILENT)
 
 
-def write_log(directory: Path, from_ms: int, to_ms: int, events_at: Callable[[int], Iterable[WindowEvent]]) -> None:
+def write_log(
+    directory: Path,
+    from_ms: int,
+    to_ms: int,
+    events_at: Callable[[int], Iterable[WindowEvent]],
+    gap_ms: Container[int] = (),
+) -> None:
     """Write a log in which node 1 has sent events.
 
     A node connects when it is reported as alive, and falls silent when it is confirmed.
 
     :param events_at: returns the events of the second that begins at this time.
+    :param gap_ms: the times without windows, as while the daemon was stopped.
     """
     folds = Folds(Settings(HOUR_MS))
     log = DiskLog(directory, "here", HOUR_MS, 1 << 30, Clock(), folds.keyframe_parts, PART_RETENTION_MS)
     log._start(InlineWorker(), [InlineWorker()])  # It writes at once, in this thread.
     folds.subscribe_to(log)
     for at_ms in range(from_ms, to_ms, SECOND_MS):
+        if at_ms in gap_ms:
+            continue
         events = list(events_at(at_ms))
         facets, fragments = [facet for facet, _ in events], [text for _, text in events]
         marks = [*_stream_marks(facets), mark(1, events=len(events), connected=True if at_ms == from_ms else None)]

@@ -18,22 +18,42 @@ function livePageAddress() {
   return PART ? "../../../" : "../../";
 }
 
-/** Go to an incident that only the archive has. The browser's Back returns to this view. */
-export async function openArchived(id) {
-  const address = await addressOf(id).catch(sayWhyNot);
+/**
+ * Go to the page of an incident that the log lacks, wholly or in part, and return whether there is one. The browser's
+ * Back returns to this view.
+ */
+export async function openArchived(id, { isPartlyInLog }) {
+  const address = await findAddress(id, isPartlyInLog);
   if (address) location.assign(address);
+  return address !== undefined;
+}
+
+/** The URL names an incident that the log lacks, wholly or in part. If another page has it, replace this page by that. */
+export async function followLink(id, { isPartlyInLog }) {
+  // The user may come back from the archive's page, and must not be sent there again.
+  if (isPartlyInLog && isLoadedFromHistory()) return;
+  const address = await findAddress(id, isPartlyInLog);
+  if (address) location.replace(address);
+}
+
+/** Whether the browser has loaded this page for Back or Forward. */
+function isLoadedFromHistory() {
+  const [navigation] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
+  return navigation?.type === "back_forward";
 }
 
 /**
- * The URL names an incident that the log lacks, wholly or in part. If another page has it, replace this page by that.
- * If the incident `isPartlyInLog`, this page can show it, and a failure needs no message.
+ * As `addressOf`, but undefined after a failure. If the incident `isPartlyInLog`, this page can show it, and the failure
+ * needs no message.
  */
-export async function followLink(id, { isPartlyInLog }) {
-  const address = await addressOf(id).catch((error) => {
-    const isHarmless = isPartlyInLog && error instanceof ApiError;
-    if (!isHarmless) sayWhyNot(error);
-  });
-  if (address) location.replace(address);
+async function findAddress(id, isPartlyInLog) {
+  try {
+    return await addressOf(id);
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    if (!isPartlyInLog) say(`This incident can’t be shown: ${error.message}`);
+    return undefined;
+  }
 }
 
 /**
@@ -43,19 +63,23 @@ export async function followLink(id, { isPartlyInLog }) {
 async function addressOf(id) {
   const { incident, parts } = await get(`api/incidents/${id}`);
   if (incident.part_of) return `?incident=${incident.part_of}`;
-  const address = parts.at(-1)?.page;
-  if (!address) {
+  if (!parts.length) {
     if (incident.archived) say(`${incident.title} ${incident.rest} The archive has none of its events.`);
     return undefined;
   }
+  const address = addressOfPart(incident, parts);
   // Ask the file for its statistics first. If it is damaged, this fails, and the user stays here with a message.
   await get(address.replace(/\?.*/, "api/stats"));
   return address;
 }
 
-function sayWhyNot(error) {
-  if (!(error instanceof ApiError)) throw error;
-  say(`This incident can’t be shown: ${error.message}`);
+/** The address of the last part of an incident; that of the first one until the archive has saved its end. */
+function addressOfPart(incident, parts) {
+  const last = parts.at(-1);
+  const hasEnd = !incident.open && last.to_ms >= incident.to_ms;
+  if (hasEnd || incident.archived) return last.page;
+  // `last.page` names no part. It will soon lead to another file, which a page that is open would mix with this one.
+  return last.page.replace("?", `${parts[0].part}/?`);
 }
 
 /** Say which part of an incident this page shows, with links to the other parts and the live page. */

@@ -1,0 +1,189 @@
+"""The page for an incident that is longer than the log: its dates, and the way to its page of the archive."""
+
+import time
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from tests.support.events.decoded import WindowEvent, window_event
+from tests.support.page.case import PageTestCase, alive
+from tests.support.page.chromium import Page
+from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
+from tests.support.page.recorded_log import HOUR_MS, SECOND_MS, write_log
+from tests.support.processes.daemon import Daemon
+from tests.support.tcp_proxy import Proxy
+
+_HEADING = ".part:has(.steps) > .heading"
+_HAS_REPEATED_STATS = (
+    "return performance.getEntriesByType('resource').filter(each => each.name.endsWith('api/stats')).length > 2"
+)
+_FITS = """
+const heading = document.querySelector(arguments[0]);
+const outer = heading.getBoundingClientRect();
+const isInside = box => box.left >= outer.left && box.right <= outer.right && box.bottom <= outer.bottom;
+const isWhole = each => each.scrollWidth <= each.clientWidth && isInside(each.getBoundingClientRect());
+return outer.right <= innerWidth && [...heading.children].every(isWhole);
+"""
+
+
+def date_and_time(ms: int) -> str:
+    return f"{datetime.fromtimestamp(ms // 1_000, UTC):%Y-%m-%d %H:%M:%S}"
+
+
+class LongIncidentCase(PageTestCase):
+    """Node 3 died ``dead_hours`` ago, and is still dead. The log has deleted that time.
+
+    :cvar recent_s: the written log also has so many seconds before now. With enough of them, the death is deleted
+        before the daemon starts. Without them, the daemon first saves it in the archive, but the test waits longer.
+    """
+
+    forgiven = r"WebSocket connection to \S+ failed|net::ERR_"
+    dead_hours = 2
+    recent_s = 150
+
+    def start_daemon(self, *options: str) -> Daemon:
+        directory = Path(self.mktemp()).absolute()
+        now_ms = time.time_ns() // 1_000_000
+        self.first_ms = now_ms - self.dead_hours * HOUR_MS
+        gap_ms = range(self.first_ms + 20 * SECOND_MS, now_ms - self.recent_s * SECOND_MS)
+        write_log(directory, self.first_ms, now_ms - SECOND_MS, self.events_at, gap_ms)
+        return super().start_daemon("--data-dir", str(directory), *options)
+
+    def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
+        if at_ms == self.first_ms:
+            for node in (1, 2, 3):
+                yield window_event("Swim.Alive", 1, None, at_ms, node=node)
+                yield window_event("Wal.Fsync", node, 0, at_ms, node=node, ms=2)
+        if at_ms == self.first_ms + 5 * SECOND_MS:
+            yield window_event("Swim.Confirm", 1, None, at_ms, node=3)
+        yield window_event("Wal.Fsync", 1, 0, at_ms, node=1, ms=2)
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.first_node = self.connect()
+        self.tell(self.first_node, alive(1))
+        self.tell(self.connect(2, "node-2"), alive(2))
+        self.daemon.wait_for_stats(lambda stats: stats["oldest_event_ms"] > self.first_ms + HOUR_MS)
+        self.incident_id = self.incident()["id"]
+
+    def incident(self) -> dict[str, Any]:
+        [incident] = self.daemon.get("/api/incidents")[1]["incidents"]
+        return incident
+
+    def revive_node(self) -> None:
+        self.tell(self.connect(3, "node-3"), alive(3))
+        self.tell(self.first_node, alive(3))
+        self.daemon.wait_until(lambda: all(step["over"] for step in self.incident()["steps"]))
+
+    def archived_parts(self) -> list[str]:
+        parts = self.daemon.get(f"/api/incidents/{self.incident_id}")[1]["parts"]
+        return [part["part"] for part in parts]
+
+    def click_incident(self, page: Page) -> None:
+        """Click on the incident in the list of all incidents."""
+        page.wait_for("the start of the log is known", lambda: page.text("#live-word") == "Live" and page.has_data)
+        page.press("i")
+        page.shown("[data-part=incidents] .incident[data-incident]").click()
+
+    def wait_for_archive(self, page: Page) -> None:
+        page.wait_for("the archive's page", lambda: "from the archive" in page.text("#archive-note"))
+        page.wait_for("its file is shown", lambda: page.find(".step") and "File of" in page.part("live"))
+        self.assertNotIn("Nothing is stored", page.part("headline"))
+
+
+class EndedIncidentTests(LongIncidentCase):
+    def start_daemon(self, *options: str) -> Daemon:
+        return super().start_daemon("--incident-end-s", "1")
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.revive_node()
+        self.daemon.wait_until(lambda: not self.incident()["open"] and "end" in self.archived_parts())
+
+    def test_a_click_opens_the_archive_and_back_returns_to_the_view_before_it(self) -> None:
+        page = self.open("/?window=15")
+        self.click_incident(page)
+        self.wait_for_archive(page)
+        self.assertRegex(page.text(f"{_HEADING} .note"), r"^[\d:]{8} to [\d:]{8} UTC$", "it is shorter than a day")
+        page.driver.back()
+        page.wait_for("the list is shown", lambda: page.mode == "live" and page.find("[data-part=incidents] .incident"))
+        self.assertEqual(page.run("return location.search"), "?window=15&incidents=true")
+
+    def test_its_link_opens_the_archive_if_the_incidents_arrive_before_the_start_of_the_log(self) -> None:
+        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
+        self.addCleanup(proxy.close)
+        page = self.open("/health", port=proxy.port)
+        page.run("history.replaceState(null, '', arguments[0])", f"/?incident={self.incident_id}")
+        reload_and_hold_answers(page, f":{proxy.port}/api/stats")
+        page.wait_for("the incidents have arrived", lambda: page.find(".step"))
+        deliver_answers(page)
+        self.wait_for_archive(page)
+
+    def test_its_page_of_the_archive_shows_the_time_of_a_link_without_websockets(self) -> None:
+        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
+        self.addCleanup(proxy.close)
+        at_ms = self.incident()["to_ms"]
+        page = self.open(f"/archive/{self.incident_id}/?at={at_ms}", port=proxy.port)
+        page.wait_for("that time is shown", lambda: page.part("headline").startswith("At "))
+        self.assertEqual(page.run("return location.search"), f"?at={at_ms}")
+
+    def test_a_click_shows_its_steps_if_the_page_of_the_archive_can_not_be_loaded(self) -> None:
+        page = self.open()
+        page.command("Network.enable")
+        page.command("Network.setBlockedURLs", urls=["*/archive/*"])
+        self.click_incident(page)
+        page.wait_for("the steps are shown", lambda: page.mode == "past" and page.find(".step"))
+        self.assertIn("Nothing is stored before", page.part("headline"))
+        self.assertEqual(page.text("#archive-note"), "")
+
+
+class OpenIncidentTests(LongIncidentCase):
+    """The incident stays open after the return of the node, and the archive has only its begin."""
+
+    recent_s = 0
+
+    def start_daemon(self, *options: str) -> Daemon:
+        return super().start_daemon("--incident-end-s", "3600")
+
+    def test_it_opens_the_archive_only_after_the_return_and_back_does_not_follow_its_link_again(self) -> None:
+        self.daemon.wait_until(lambda: "begin" in self.archived_parts())
+        link = f"/?incident={self.incident_id}"
+        page = self.open(link)
+        self.click_incident(page)
+        page.shown(".step")
+        self.assertEqual((page.mode, page.run("return location.pathname")), ("live", "/"))
+
+        self.revive_node()
+        page.wait_for("the return is shown", lambda: "Node 3 came back" in page.part("story"))
+        self.click_incident(page)
+        self.wait_for_archive(page)
+        # An address without the part would lead to another file as soon as the end is saved.
+        self.assertRegex(page.run("return location.pathname"), r"^/archive/[^/]+/begin/$")
+        page.driver.back()
+        page.wait_for("the live page", lambda: page.mode == "live" and page.find("[data-part=incidents] .incident"))
+        page.press("i")
+        page.wait_for("the incident is selected", lambda: "Node 3 came back" in page.part("story"))
+        page.wait_for("the page has stayed", lambda: page.run(_HAS_REPEATED_STATS))
+        self.assertEqual(page.run("return location.pathname"), "/")
+
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}{link}&zone=utc")
+        self.wait_for_archive(page)
+
+
+class DateTests(LongIncidentCase):
+    dead_hours = 74
+
+    def test_the_heading_of_its_steps_has_the_dates_and_fits_on_a_phone(self) -> None:
+        start = date_and_time(self.incident()["from_ms"])
+        page = self.open(f"/?incident={self.incident_id}")
+        page.shown(".step")
+        self.assertEqual(page.text(f"{_HEADING} .note"), f"since {start} UTC")
+
+        self.revive_node()
+        end = date_and_time(self.incident()["steps"][-1]["at_ms"])
+        page.wait_for("it has both dates", lambda: page.text(f"{_HEADING} .note") == f"{start} to {end} UTC")
+        self.assertTrue(page.run(_FITS, _HEADING))
+        page.resize(320, 640)
+        page.wait_for("it has no zone", lambda: page.text(f"{_HEADING} .note") == f"{start} to {end}")
+        self.assertTrue(page.run(_FITS, _HEADING))
