@@ -15,9 +15,7 @@ from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 
 _HEADING = ".part:has(.steps) > .heading"
-_HAS_REPEATED_STATS = (
-    "return performance.getEntriesByType('resource').filter(each => each.name.endsWith('api/stats')).length > 2"
-)
+_COUNT_POLLS = "return performance.getEntriesByType('resource').filter(each => each.name.includes('coverage')).length"
 _FITS = """
 const heading = document.querySelector(arguments[0]);
 const outer = heading.getBoundingClientRect();
@@ -91,6 +89,13 @@ class LongIncidentCase(PageTestCase):
         page.wait_for("its file is shown", lambda: page.find(".step") and "File of" in page.part("live"))
         self.assertNotIn("Nothing is stored", page.part("headline"))
 
+    def assert_stays_on_live_page(self, page: Page) -> None:
+        page.run("performance.clearResourceTimings()")
+        # A page that leaves does so long before it has polled twice.
+        page.wait_for("it has polled twice", lambda: page.run(_COUNT_POLLS) >= 2)
+        self.assertEqual(page.run("return location.pathname"), "/")
+        self.assertIn("Node 3 came back", page.part("story"))
+
 
 class EndedIncidentTests(LongIncidentCase):
     def start_daemon(self, *options: str) -> Daemon:
@@ -119,6 +124,10 @@ class EndedIncidentTests(LongIncidentCase):
         page.wait_for("the incidents have arrived", lambda: page.find(".step"))
         deliver_answers(page)
         self.wait_for_archive(page)
+
+    def test_the_link_of_a_step_that_the_log_has_stays_on_the_live_page(self) -> None:
+        at_ms = self.incident()["steps"][-1]["at_ms"]
+        self.assert_stays_on_live_page(self.open(f"/?at={at_ms}&incident={self.incident_id}"))
 
     def test_its_page_of_the_archive_shows_the_time_of_a_link_without_websockets(self) -> None:
         proxy = Proxy(self.daemon.http_port, refused="/ws/events")
@@ -156,16 +165,13 @@ class OpenIncidentTests(LongIncidentCase):
 
         self.revive_node()
         page.wait_for("the return is shown", lambda: "Node 3 came back" in page.part("story"))
-        self.click_incident(page)
+        page.shown("#blocks button").click()
         self.wait_for_archive(page)
+        self.assertIn("Its problems are over, but its end is not saved yet.", page.text("#archive-note"))
         # An address without the part would lead to another file as soon as the end is saved.
         self.assertRegex(page.run("return location.pathname"), r"^/archive/[^/]+/begin/$")
         page.driver.back()
-        page.wait_for("the live page", lambda: page.mode == "live" and page.find("[data-part=incidents] .incident"))
-        page.press("i")
-        page.wait_for("the incident is selected", lambda: "Node 3 came back" in page.part("story"))
-        page.wait_for("the page has stayed", lambda: page.run(_HAS_REPEATED_STATS))
-        self.assertEqual(page.run("return location.pathname"), "/")
+        self.assert_stays_on_live_page(page)
 
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}{link}&zone=utc")
         self.wait_for_archive(page)

@@ -11,6 +11,8 @@ export class PageUrl {
   #addressBar = new AddressBar();
   /** The id of the incident in the URL, until it has been shown. */
   #linkedIncident;
+  /** Whether the user has returned to the restored URL from another view of this page, or from the archive. */
+  #isRevisited = false;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -31,6 +33,12 @@ export class PageUrl {
     this.updateNow();
     change();
     this.#addressBar.writeNow(this.#currentSearch(), { isNewEntry: true });
+  }
+
+  /** Save the current view in the URL, so that Back from a page of the archive returns to it. */
+  saveBeforeArchive() {
+    this.updateNow();
+    this.#addressBar.markLeftForArchive();
   }
 
   #currentSearch() {
@@ -56,7 +64,7 @@ export class PageUrl {
   }
 
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
-  restore() {
+  restore({ isRevisited = this.#addressBar.isLeftForArchive } = {}) {
     const { page } = this;
     const view = readUrl(location.search);
     const { at, seconds, measure, shardView, text, hasGauges, eventId, isUtc, isWall, ...selection } = view;
@@ -69,6 +77,7 @@ export class PageUrl {
     zone.isUtc = isUtc ?? false;
     page.selection = isWall ? {} : selection;
     this.#linkedIncident = page.selection.incident;
+    this.#isRevisited = isRevisited;
     page.events.restore({ text, hasGauges, eventId: isWall ? undefined : eventId });
     // The URL of a wall must not name a time or a selection that it does not show.
     if (isWall) this.updateSoon();
@@ -89,21 +98,31 @@ export class PageUrl {
     this.#linkedIncident = undefined;
     // The user may have left the incident meanwhile.
     if (page.selection.incident !== id) return;
-    const hasLostItsStart = linked?.from_ms < page.oldestAt;
-    const isWhole = linked !== undefined && !hasLostItsStart;
-    const isLasting = linked !== undefined && lasts(linked);
-    const showsLog = !page.time.file && !LIVE_PAGE;
-    // The archive may have what the log has deleted.
-    const mayBeArchived = showsLog && !isWhole && !isLasting;
-    if (mayBeArchived) followLink(id, { isPartlyInLog: linked !== undefined });
+    if (this.#needsArchive(linked)) followLink(id, { isPartlyInLog: linked !== undefined });
     if (!linked) return;
     if (!page.time.isLive) {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
       page.time.showStart(linked.from_ms);
       page.fetchShownTime();
       if (page.step && !page.selection.hasEvents) page.goToStep(page.step);
-    } else if (isWhole && !isLasting && !page.selection.hasEvents) {
+    } else if (!this.#hasLostItsStart(linked) && !lasts(linked) && !page.selection.hasEvents) {
       page.openIncident(linked);
     }
+  }
+
+  #hasLostItsStart(incident) {
+    return incident.from_ms < this.page.oldestAt;
+  }
+
+  /** Whether the URL asks for what the log has deleted. `linked` is its incident; undefined: the log lacks it. */
+  #needsArchive(linked) {
+    const { time, hasPanel, isBeforeBuffer } = this.page;
+    if (time.file || LIVE_PAGE) return false;
+    if (!linked) return true;
+    if (lasts(linked) || !this.#hasLostItsStart(linked)) return false;
+    // Back must return to the view that the user had, and not lead to the archive again.
+    if (this.#isRevisited) return false;
+    // The archive's page would lose a time that the log still has, or what is open in the story.
+    return time.isLive ? !hasPanel : isBeforeBuffer;
   }
 }

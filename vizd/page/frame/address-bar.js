@@ -25,4 +25,13 @@ export class AddressBar {
     if (isNewEntry) history.pushState(null, "", url);
     else history.replaceState(null, "", url);
   }
+
+  /** Note in the current entry of the history that the user leaves it for the archive. The next write removes that. */
+  markLeftForArchive() {
+    history.replaceState({ isLeftForArchive: true }, "");
+  }
+
+  get isLeftForArchive() {
+    return history.state?.isLeftForArchive === true;
+  }
 }

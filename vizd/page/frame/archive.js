@@ -2,6 +2,7 @@
  * Links between the live page and the archive. The daemon serves this same page for each archived incident, at
  * `/archive/ID/`. A long incident has several files, its parts, at `/archive/ID/PART/`.
  */
+import { endOf } from "../data/incidents.js";
 import { ApiError, get } from "../net/api.js";
 import { formatClock } from "../text/clocks.js";
 import { byId, element } from "../ui/dom.js";
@@ -30,16 +31,8 @@ export async function openArchived(id, { isPartlyInLog }) {
 
 /** The URL names an incident that the log lacks, wholly or in part. If another page has it, replace this page by that. */
 export async function followLink(id, { isPartlyInLog }) {
-  // The user may come back from the archive's page, and must not be sent there again.
-  if (isPartlyInLog && isLoadedFromHistory()) return;
   const address = await findAddress(id, isPartlyInLog);
   if (address) location.replace(address);
-}
-
-/** Whether the browser has loaded this page for Back or Forward. */
-function isLoadedFromHistory() {
-  const [navigation] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
-  return navigation?.type === "back_forward";
 }
 
 /**
@@ -76,19 +69,23 @@ async function addressOf(id) {
 /** The address of the last part of an incident; that of the first one until the archive has saved its end. */
 function addressOfPart(incident, parts) {
   const last = parts.at(-1);
-  const hasEnd = !incident.open && last.to_ms >= incident.to_ms;
-  if (hasEnd || incident.archived) return last.page;
-  // `last.page` names no part. It will soon lead to another file, which a page that is open would mix with this one.
+  if (!incident.open && !awaitsEnd(incident, parts)) return last.page;
+  // `last.page` is `archive/NAME/?incident=ID`. That will soon lead to another file, which a page that is open would mix
+  // with this one. An address that names the first part keeps its file.
   return last.page.replace("?", `${parts[0].part}/?`);
 }
+
+/** Whether the problems of an incident have ended after its last part. One that has left the log gets no further part. */
+const awaitsEnd = (incident, parts) => !incident.archived && parts.at(-1)?.to_ms < endOf(incident);
 
 /** Say which part of an incident this page shows, with links to the other parts and the live page. */
 export async function describeArchive() {
   const live = element("a", "Live page", { href: LIVE_PAGE });
   try {
-    const { parts } = await get(`${LIVE_PAGE}api/incidents/${INCIDENT_ID}`);
+    const { incident, parts } = await get(`${LIVE_PAGE}api/incidents/${INCIDENT_ID}`);
+    const missingEnd = awaitsEnd(incident, parts) ? "Its problems are over, but its end is not saved yet. " : "";
     if (parts.length < 2) {
-      say("This incident is from the archive. ", live);
+      say("This incident is from the archive. ", missingEnd, live);
       return;
     }
     const shown = parts.find(({ part }) => part === PART) ?? parts.at(-1);
@@ -96,7 +93,7 @@ export async function describeArchive() {
     const links = others.map((other) => element("a", `Its ${partName(other)}`, { href: LIVE_PAGE + other.page }));
     const article = shown.part.startsWith("outage") ? "" : "the ";
     const text = `This is ${article}${partName(shown)} of a long incident, from the archive. `;
-    say(text, missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
+    say(text, missingEnd, missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
   } catch (error) {
     // After a 401, the caller asks for a token.
     if (!(error instanceof ApiError) || error.status === 401) throw error;
