@@ -15,7 +15,6 @@ from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 
 _HEADING = ".part:has(.steps) > .heading"
-_COUNT_POLLS = "return performance.getEntriesByType('resource').filter(each => each.name.includes('coverage')).length"
 _FITS = """
 const heading = document.querySelector(arguments[0]);
 const outer = heading.getBoundingClientRect();
@@ -92,7 +91,7 @@ class LongIncidentCase(PageTestCase):
     def assert_stays_on_live_page(self, page: Page) -> None:
         page.run("performance.clearResourceTimings()")
         # A page that leaves does so long before it has polled twice.
-        page.wait_for("it has polled twice", lambda: page.run(_COUNT_POLLS) >= 2)
+        page.wait_for("it has polled twice", lambda: page.count_requests("api/coverage") >= 2)
         self.assertEqual(page.run("return location.pathname"), "/")
         self.assertIn("Node 3 came back", page.part("story"))
 

@@ -27,7 +27,6 @@ window.fetch = (url, options) => {
 };
 """
 _IS_HELD_FOR_TABLE = "return heldMessages.some(({url, text}) => url.includes('types=') && text.includes(arguments[0]))"
-_HAS_REQUESTED = "return performance.getEntriesByType('resource').some(each => each.name.includes(arguments[0]))"
 
 
 class SummaryTests(PageTestCase):
@@ -143,4 +142,4 @@ class EmptyDaemonTests(PageTestCase):
         reload_and_hold_stream(page, "api/stats")
         self.tell(self.connect(), alive(1), elected(1, 1))
         send_requests(page)
-        page.wait_for("the history is requested", lambda: page.run(_HAS_REQUESTED, "api/cluster?from="))
+        page.wait_for("the history is requested", lambda: page.count_requests("api/cluster?from="))

@@ -31,9 +31,6 @@ NO_DATA = "No data - NoriKV"
 SEVERAL_RETRIES_S = 6
 """In this time, enough sockets fail for the page to decide whether only WebSockets are blocked."""
 _CLOCK_AN_HOUR_BEHIND = "{ const now = Date.now; Date.now = () => now() - 3_600_000; }"
-_COUNT_REQUESTS = (
-    "return performance.getEntriesByType('resource').filter(each => each.name.includes(arguments[0])).length"
-)
 
 
 def seconds_without_data(headline: str) -> float:
@@ -119,14 +116,14 @@ class NginxTests(PageTestCase):
     def test_a_page_that_has_just_begun_to_poll_shows_a_death_with_its_next_polls(self) -> None:
         page = self.open_behind_nginx("/", passes_websockets=False)
         reload_and_hold_answers(page, "api/incidents")
-        page.wait_for("it polls", lambda: page.run(_COUNT_REQUESTS, "api/timeline"))
+        page.wait_for("it polls", lambda: page.count_requests("api/timeline"))
         self.assertEqual(page.run("return requests.sent"), 1, "two requests for the incidents overlap")
         self.kill_node_3()
         page.run("performance.clearResourceTimings()")
         deliver_answers(page)
         page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 3 died"))
         # The coverage is polled as often as the summary, so its requests count the polls.
-        self.assertLess(page.run(_COUNT_REQUESTS, "api/coverage"), 5)
+        self.assertLess(page.count_requests("api/coverage"), 5)
 
     def test_a_page_that_polls_shows_the_time_or_the_ended_incident_of_its_link(self) -> None:
         def incidents() -> list[dict[str, Any]]:

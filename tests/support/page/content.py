@@ -74,6 +74,11 @@ class PageContent(ABC):
         """Whether a node has been shown since the visit began."""
         return bool(self.run("return window.firstDataMs"))
 
+    def count_requests(self, url_part: str) -> int:
+        """Return how many ended requests have ``url_part`` in their URL. The browser records only the first 250."""
+        urls = self.run("return performance.getEntriesByType('resource').map(each => each.name)")
+        return sum(url_part in url for url in urls)
+
     def first_data_ms(self) -> float:
         """Wait until a node is shown. Return the time from the start of the visit to that frame, in milliseconds."""
         return self.wait_for("a node is shown", lambda: self.run("return window.firstDataMs"))
