@@ -13,6 +13,7 @@ from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.page.case import PageTestCase
 from tests.support.page.event_table import EventTable
+from tests.support.page.times import is_inverted
 from tests.support.processes.vizctl import RunningCommand
 from tests.support.web.served_log import serve_log, without_folds
 from vizd.diagnosis.verdicts.status_history import StatusHistory
@@ -43,7 +44,8 @@ class FileTests(PageTestCase):
 
     def test_it_shows_the_end_of_the_file_and_plays_from_its_beginning(self) -> None:
         page = self.open_file(self.content)
-        self.assertIn("Node 2 died.", page.part("headline"))
+        self.assertRegex(page.part("headline"), r"^Node 2 died\.")
+        self.assertFalse(is_inverted(page, "#header"))
         shown = [page.text(each) for each in ("#live-word", "#clock", "#live-note")]
         self.assertEqual(shown, ["File of 2025-12-06", "05:47:20", "05:46:40 to 05:47:20, 40 s"])
         self.assertEqual(page.text('#windows [aria-pressed="true"]'), "1 min")
@@ -77,6 +79,7 @@ class FileTests(PageTestCase):
         page.wait_for("the end is shown", lambda: page.part("headline") == "The recording has ended.")
         shown = [page.text(each) for each in ("#origin", "#live-word", "#play-word")]
         self.assertEqual((shown, page.mode), (["Replayed recording", "Ended", "Play"], "live"))
+        self.assertFalse(is_inverted(page, "#header"))
         self.assertEqual(page.find(".incident, .step"), [])
 
     def test_it_says_what_the_file_lacks_and_when_it_is_no_longer_served(self) -> None:

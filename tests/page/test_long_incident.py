@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +10,7 @@ from tests.support.page.case import PageTestCase, alive
 from tests.support.page.chromium import Page
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.page.recorded_log import HOUR_MS, SECOND_MS, write_log
+from tests.support.page.times import clock, date_and_time
 from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 
@@ -22,10 +22,6 @@ const isInside = box => box.left >= outer.left && box.right <= outer.right && bo
 const isWhole = each => each.scrollWidth <= each.clientWidth && isInside(each.getBoundingClientRect());
 return outer.right <= innerWidth && [...heading.children].every(isWhole);
 """
-
-
-def date_and_time(ms: int) -> str:
-    return f"{datetime.fromtimestamp(ms // 1_000, UTC):%Y-%m-%d %H:%M:%S}"
 
 
 class LongIncidentCase(PageTestCase):
@@ -131,9 +127,10 @@ class EndedIncidentTests(LongIncidentCase):
     def test_its_page_of_the_archive_shows_the_time_of_a_link_without_websockets(self) -> None:
         proxy = Proxy(self.daemon.http_port, refused="/ws/events")
         self.addCleanup(proxy.close)
-        at_ms = self.incident()["to_ms"]
+        # The end of the file must be in another second, because the headline would name that time too.
+        at_ms = self.incident()["to_ms"] - 5 * SECOND_MS
         page = self.open(f"/archive/{self.incident_id}/?at={at_ms}", port=proxy.port)
-        page.wait_for("that time is shown", lambda: page.part("headline").startswith("At "))
+        page.wait_for("that time is shown", lambda: page.part("headline").startswith(f"At {clock(at_ms)}: "))
         self.assertEqual(page.run("return location.search"), f"?at={at_ms}")
 
     def test_a_click_shows_its_steps_if_the_page_of_the_archive_can_not_be_loaded(self) -> None:

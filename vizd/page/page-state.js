@@ -58,6 +58,8 @@ export class PageState {
   isRefused = false;
   /** Whether the page is shown on a wall (`?wall`). */
   isWall = false;
+  /** Whether the page's address is that of a file of the archive. */
+  isArchive = false;
   /** The last answer of `/api/incidents` about an earlier time, with this time as `at`, and the `reachability` then. */
   pastAnswer;
   /** The node and the step of an incident that the pointer is at. */
@@ -88,6 +90,19 @@ export class PageState {
     const { reason, since_ms: endMs } = this.store.incidents.summary?.stale ?? {};
     if (reason !== "the recording has ended") return undefined;
     return { from_ms: this.oldestAt ?? endMs, to_ms: endMs, exact: true, damage: [] };
+  }
+
+  /**
+   * Whether the page is marked as showing the past. A link can lead to the archive without the user's choice, so this
+   * includes the end of its file.
+   */
+  get isPast() {
+    return !this.time.isLive || this.isArchive;
+  }
+
+  /** Whether a page of the archive does not know the time of its file yet. Its data would look like the present. */
+  get awaitsFile() {
+    return this.isArchive && !this.time.file;
   }
 
   /** What the page says about nodes that are not real; empty if all are. */
@@ -184,8 +199,9 @@ export class PageState {
     return isNear && !this.#awaitsStep ? pastAnswer : undefined;
   }
 
-  /** The daemon's summary at the shown time; undefined: it has not arrived yet. */
+  /** The daemon's summary at the shown time; undefined: it has not arrived yet, or its time is not known. */
   get summary() {
+    if (this.awaitsFile) return undefined;
     return this.time.isLive ? this.store.incidents.summary : this.#answerForShownTime?.summary;
   }
 

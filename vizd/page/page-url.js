@@ -1,7 +1,7 @@
 /** Keeps the page's view in its URL, and shows the view that a URL names. `url.js` has the format. */
 import { lasts, linkTimes } from "./data/incidents.js";
 import { AddressBar } from "./frame/address-bar.js";
-import { LIVE_PAGE, followLink } from "./frame/archive.js";
+import { followLink } from "./frame/archive.js";
 import { zone } from "./text/clocks.js";
 import { readUrl, writeUrl } from "./url.js";
 
@@ -116,8 +116,8 @@ export class PageUrl {
 
   /** Whether the URL asks for what the log has deleted. `linked` is its incident; undefined: the log lacks it. */
   #needsArchive(linked) {
-    const { time, hasPanel, isBeforeBuffer } = this.page;
-    if (time.file || LIVE_PAGE) return false;
+    const { time, hasPanel, isArchive, isBeforeBuffer } = this.page;
+    if (time.file || isArchive) return false;
     if (!linked) return true;
     if (lasts(linked) || !this.#hasLostItsStart(linked)) return false;
     // Back must return to the view that the user had, and not lead to the archive again.

@@ -176,18 +176,15 @@ export class Scene {
 
   /** Write the state of the page into attributes, which styles and tests read, and show the page or the wall. */
   #drawMode() {
-    const { time, isStale, isEmpty, isWall, selection } = this.page;
+    const { awaitsFile, isPast, isStale, isEmpty, isWall, selection } = this.page;
     setAttribute(document.documentElement, "data-mode", modeOf(this.page));
+    setAttribute(document.documentElement, "data-awaits-file", awaitsFile);
     if (isStale !== document.documentElement.hasAttribute("data-stale")) {
       document.documentElement.toggleAttribute("data-stale", isStale);
       // A stale page has other colours.
       readTheme();
     }
-    setAttributes(byId("page"), {
-      "data-past": !time.isLive,
-      "data-empty": isEmpty,
-      "data-events": selection.hasEvents,
-    });
+    setAttributes(byId("page"), { "data-past": isPast, "data-empty": isEmpty, "data-events": selection.hasEvents });
     // This note is for a browser that has not loaded the script.
     setHidden(byId("missing"), true);
     setHidden(byId("page"), isWall);

@@ -103,10 +103,7 @@ class ArchiveCase(SynchronousTestCase):
 
     def outage_in_a_long_incident(self) -> str:
         """Let node 2 be dead for a long time, and node 3 for 15 s in the middle. Return the path of the incident."""
-        self.cluster.connect(3)
-        for node in (1, 2, 3):
-            self._report_replica(node, process=1)
-        self.cluster.happen([window_event("Raft.LeaderElected", 1, shard=0, term=1, node=1)])
+        self._open_shard_on_three_nodes()
         path = self.outage(None)
         self.pass_time(130)
         self.stopped_ms = self.cluster.now_ms
@@ -120,6 +117,22 @@ class ArchiveCase(SynchronousTestCase):
         self._report_replica(2, process=2)
         self.pass_time(50)
         return path
+
+    def long_death(self, days: int) -> str:
+        """Let node 2 be dead for some days, and then return. Return the path of the incident."""
+        self._open_shard_on_three_nodes()
+        path = self.outage(None)
+        self.skip_time(days * DAY_MS)
+        self.cluster.restart(2)
+        self._report_replica(2, process=2)
+        self.pass_time(50)
+        return path
+
+    def _open_shard_on_three_nodes(self) -> None:
+        self.cluster.connect(3)
+        for node in (1, 2, 3):
+            self._report_replica(node, process=1)
+        self.cluster.happen([window_event("Raft.LeaderElected", 1, shard=0, term=1, node=1)])
 
     def _report_replica(self, node: int, process: int) -> None:
         """Let a node show that it has opened shard 0."""

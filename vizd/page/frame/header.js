@@ -80,13 +80,13 @@ export class Header {
   }
 
   #drawButton() {
-    const { time, isDisconnected, hasPanel } = this.page;
+    const { time, isArchive, isDisconnected, hasPanel } = this.page;
     const button = byId("header-button");
     setHidden(button, time.isLive && !isDisconnected);
     // Esc first closes what is open.
     const key = !hasPanel && ["kbd", "Esc"];
     if (time.isLive) setPieces(button, "Try now");
-    else setPieces(button, time.file ? "End" : "Live", key);
+    else setPieces(button, time.file || isArchive ? "End" : "Live", key);
   }
 }
 

@@ -88,7 +88,7 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
   if (severity) second.push(...countsText(summary));
 
   // At a row of the table, the summary can be later than the event.
-  const at = time.isLive ? "" : `At ${formatClock(Math.max(time.at, page.judgedAt))}: `;
+  const at = page.isPast ? `At ${formatClock(Math.max(time.at, page.judgedAt))}: ` : "";
   return { symbol: symbolOf(summary, own), at, first: title, rest, affectsUsers, second, outage };
 }
 

@@ -1,6 +1,6 @@
 /**
  * The page on a screen on the wall (`?wall`): the summary, the nodes and the bars of the shards, large enough to read
- * from afar. It is always live.
+ * from afar. It always shows the present, or the end of a file.
  */
 import { lookWithFault, worstFirst } from "../data/model.js";
 import { barName, barStyles, barsOf } from "../data/shard-table.js";
@@ -37,7 +37,7 @@ export class Wall {
     this.page = page;
     const wall = byId("wall");
     this.symbol = element("span");
-    this.sentences = element("span", [element("b"), element("span.rest")]);
+    this.sentences = element("span", [element("span.time"), element("b"), element("span.rest")]);
     this.headline = add(wall, "h1", [this.symbol, this.sentences]);
     this.tiles = add(wall, "ul.tiles");
     this.shardsNote = element("span");
@@ -55,10 +55,14 @@ export class Wall {
     this.#drawFooter(headline.outage);
   }
 
-  #drawHeadline({ symbol, first, rest, affectsUsers }) {
+  #drawHeadline({ symbol, at, first, rest, affectsUsers }) {
     setPieces(this.symbol, ["glyph", symbol]);
-    setTexts(this.sentences, first, rest);
-    setAttributes(this.headline, { "data-noticed": affectsUsers, "data-long": rest.length > LONG_REST });
+    setTexts(this.sentences, at, first, rest);
+    setAttributes(this.headline, {
+      "data-past": this.page.isPast,
+      "data-noticed": affectsUsers,
+      "data-long": rest.length > LONG_REST,
+    });
   }
 
   #drawNodes(nodes) {

@@ -1,0 +1,56 @@
+"""The times that a page of the archive shows and names. It must never look like the present."""
+
+from tests.support.page.axe import violations
+from tests.support.page.case import PageTestCase
+from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
+from tests.support.page.times import clock, is_inverted
+from tests.support.processes.daemon import Daemon
+from tests.support.tcp_proxy import Proxy
+from tests.support.web.archive_case import ArchiveCase
+
+
+class ArchiveTimeTests(PageTestCase):
+    """Node 2 was dead for three days. The archive has the begin and the end of this incident."""
+
+    forgiven = r"WebSocket connection to \S+ failed"
+
+    def start_daemon(self, *options: str) -> Daemon:
+        earlier = ArchiveCase()
+        earlier.setUp()
+        incident_path = earlier.long_death(days=3)
+        earlier.archive.disk.directory.release()
+        answer = earlier.served.json(incident_path)
+        self.incident = answer["incident"]
+        self.begin, self.end = answer["parts"]
+        return super().start_daemon("--incident-dir", str(earlier.path.absolute()), "--keep-incidents-days", "3650")
+
+    def test_the_first_line_is_inverted_and_names_the_end_of_the_file(self) -> None:
+        page = self.open(f"/{self.end['page']}")
+        page.wait_for("the summary is shown", lambda: "are up" in page.part("headline"))
+        self.assertRegex(page.part("headline"), f"^At {clock(self.end['to_ms'])}: All 3 nodes are up")
+        self.assertTrue(is_inverted(page, "#header"))
+
+    def test_a_wall_is_inverted_and_names_the_end_of_the_file(self) -> None:
+        page = self.open(f"/{self.begin['page']}&wall")
+        page.wait_for("the summary is shown", lambda: "Node 2 died" in page.text("#wall h1"))
+        self.assertRegex(page.text("#wall h1"), f"^At {clock(self.begin['to_ms'])}: Node 2 died")
+        self.assertTrue(is_inverted(page, "#wall h1"))
+        self.assertEqual(violations(page), [])
+
+    def test_it_shows_nothing_of_the_cluster_until_it_knows_the_time_of_its_file(self) -> None:
+        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
+        self.addCleanup(proxy.close)
+        page = self.open(f"/{self.begin['page']}", port=proxy.port)
+        reload_and_hold_answers(page, "api/stats")
+        # It requests the plots once it has given up on WebSockets, and has taken the time from an answer.
+        page.wait_for("it polls", lambda: page.count_requests("api/timeline") and page.mode == "live")
+        page.wait_for("the incident has arrived", lambda: page.find(".step"))
+        visible_text = page.run("return document.body.innerText")
+        self.assertNotRegex(visible_text, r"\b(Live(?! page)|now|[Nn]ode 2)\b")
+        self.assertEqual(page.driver.title, "No data - NoriKV")
+        self.assertTrue(is_inverted(page, "#header"))
+
+        deliver_answers(page)
+        headline = f"At {clock(self.begin['to_ms'])}: Node 2 died"
+        page.wait_for("the summary is shown", lambda: page.part("headline").startswith(headline))
+        page.shown(".step")
