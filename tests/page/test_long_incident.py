@@ -151,7 +151,7 @@ class OpenIncidentTests(LongIncidentCase):
     def start_daemon(self, *options: str) -> Daemon:
         return super().start_daemon("--incident-end-s", "3600")
 
-    def test_it_opens_the_archive_only_after_the_return_and_back_does_not_follow_its_link_again(self) -> None:
+    def test_after_the_return_only_a_click_or_a_link_with_a_deleted_time_opens_the_archive(self) -> None:
         self.daemon.wait_until(lambda: "begin" in self.archived_parts())
         link = f"/?incident={self.incident_id}"
         page = self.open(link)
@@ -170,7 +170,37 @@ class OpenIncidentTests(LongIncidentCase):
         self.assert_stays_on_live_page(page)
 
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}{link}&zone=utc")
+        self.assert_stays_on_live_page(page)
+        self.assertRegex(page.part("headline"), "^All 3 nodes are up")
+
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}{link}&at={self.incident()['from_ms']}")
         self.wait_for_archive(page)
+
+
+class UnsavedEndTests(LongIncidentCase):
+    """The incident closes after the return of the node, but the archive can't save its end."""
+
+    recent_s = 0
+
+    def start_daemon(self, *options: str) -> Daemon:
+        self.archive = Path(self.mktemp()).absolute()
+        return super().start_daemon("--incident-end-s", "1", "--incident-dir", str(self.archive))
+
+    def test_its_link_stays_on_the_live_page(self) -> None:
+        self.daemon.wait_until(lambda: "begin" in self.archived_parts())
+        self.daemon.wait_until(self.block_saving)
+        self.revive_node()
+        self.daemon.wait_until(lambda: not self.incident()["open"])
+        self.assert_stays_on_live_page(self.open(f"/?incident={self.incident_id}"))
+        self.assertEqual(self.archived_parts(), ["begin"])
+
+    def block_saving(self) -> bool:
+        """Put a directory in place of the archive's temporary file. Return false if that file is being written."""
+        try:
+            (self.archive / ".saving").mkdir()
+        except FileExistsError:
+            return False
+        return True
 
 
 class DateTests(LongIncidentCase):

@@ -1,7 +1,7 @@
 /** Keeps the page's view in its URL, and shows the view that a URL names. `url.js` has the format. */
 import { lasts, linkTimes } from "./data/incidents.js";
 import { AddressBar } from "./frame/address-bar.js";
-import { followLink } from "./frame/archive.js";
+import { followLink, followLinkToSavedEnd } from "./frame/archive.js";
 import { zone } from "./text/clocks.js";
 import { readUrl, writeUrl } from "./url.js";
 
@@ -98,7 +98,7 @@ export class PageUrl {
     this.#linkedIncident = undefined;
     // The user may have left the incident meanwhile.
     if (page.selection.incident !== id) return;
-    if (this.#needsArchive(linked)) followLink(id, { isPartlyInLog: linked !== undefined });
+    if (this.#needsArchive(linked)) this.#goToArchive(id, linked);
     if (!linked) return;
     if (!page.time.isLive) {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
@@ -108,6 +108,13 @@ export class PageUrl {
     } else if (!this.#hasLostItsStart(linked) && !lasts(linked) && !page.selection.hasEvents) {
       page.openIncident(linked);
     }
+  }
+
+  #goToArchive(id, linked) {
+    const isPartlyInLog = linked !== undefined;
+    // Without its end, the archive would show the problem to an operator who has just repaired it and reloads.
+    if (isPartlyInLog && this.page.time.isLive) followLinkToSavedEnd(id);
+    else followLink(id, { isPartlyInLog });
   }
 
   #hasLostItsStart(incident) {

@@ -35,13 +35,27 @@ export async function followLink(id, { isPartlyInLog }) {
   if (address) location.replace(address);
 }
 
+/** As `followLink` for an incident that is partly in the log, but only if it is closed and the archive has its end. */
+export async function followLinkToSavedEnd(id) {
+  try {
+    const { incident, parts } = await get(`api/incidents/${id}`);
+    if (isUnfinished(incident, parts)) return;
+    const address = await addressOf(incident, parts);
+    if (address) location.replace(address);
+  } catch (error) {
+    // This page shows the steps, so a failure needs no message.
+    if (!(error instanceof ApiError)) throw error;
+  }
+}
+
 /**
- * As `addressOf`, but undefined after a failure. If the incident `isPartlyInLog`, this page can show it, and the failure
- * needs no message.
+ * As `addressOf`, but by id, and undefined after a failure. If the incident `isPartlyInLog`, this page can show it, and
+ * the failure needs no message.
  */
 async function findAddress(id, isPartlyInLog) {
   try {
-    return await addressOf(id);
+    const { incident, parts } = await get(`api/incidents/${id}`);
+    return await addressOf(incident, parts);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     if (!isPartlyInLog) say(`This incident can’t be shown: ${error.message}`);
@@ -50,11 +64,10 @@ async function findAddress(id, isPartlyInLog) {
 }
 
 /**
- * The address of the incident that `id` was merged into, or of its file in the archive; undefined if there is neither.
- * If the archive has only its sentences, these are shown on this page. Throws ApiError.
+ * The address of the incident that this one was merged into, or of its file in the archive; undefined if there is
+ * neither. If the archive has only its sentences, these are shown on this page. Throws ApiError.
  */
-async function addressOf(id) {
-  const { incident, parts } = await get(`api/incidents/${id}`);
+async function addressOf(incident, parts) {
   if (incident.part_of) return `?incident=${incident.part_of}`;
   if (!parts.length) {
     if (incident.archived) say(`${incident.title} ${incident.rest} The archive has none of its events.`);
@@ -69,11 +82,14 @@ async function addressOf(id) {
 /** The address of the last part of an incident; that of the first one until the archive has saved its end. */
 function addressOfPart(incident, parts) {
   const last = parts.at(-1);
-  if (!incident.open && !awaitsEnd(incident, parts)) return last.page;
+  if (!isUnfinished(incident, parts)) return last.page;
   // `last.page` is `archive/NAME/?incident=ID`. That will soon lead to another file, which a page that is open would mix
   // with this one. An address that names the first part keeps its file.
   return last.page.replace("?", `${parts[0].part}/?`);
 }
+
+/** Whether an incident is still open, or its end is not saved yet. */
+const isUnfinished = (incident, parts) => incident.open || awaitsEnd(incident, parts);
 
 /** Whether the problems of an incident have ended after its last part. One that has left the log gets no further part. */
 const awaitsEnd = (incident, parts) => !incident.archived && parts.at(-1)?.to_ms < endOf(incident);
