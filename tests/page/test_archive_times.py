@@ -3,7 +3,7 @@
 from tests.support.page.axe import violations
 from tests.support.page.case import PageTestCase
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
-from tests.support.page.times import clock, is_inverted
+from tests.support.page.times import clock, is_inverted, middle
 from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.archive_case import ArchiveCase
@@ -54,3 +54,17 @@ class ArchiveTimeTests(PageTestCase):
         headline = f"At {clock(self.begin['to_ms'])}: Node 2 died"
         page.wait_for("the summary is shown", lambda: page.part("headline").startswith(headline))
         page.shown(".step")
+
+    def test_a_click_in_the_end_shows_the_middle_of_the_stored_time_and_so_does_its_link(self) -> None:
+        file = self.daemon.get(f"/archive/{self.incident['id']}/end/api/stats")[1]["file"]
+        at_ms = middle(file["from_ms"], self.incident["to_ms"])
+        headline = f"At {clock(at_ms)}: Node 2 died"
+        page = self.open(f"/{self.end['page']}")
+        page.shown("#blocks button").click()
+        page.wait_for("the middle is shown", lambda: page.part("headline").startswith(headline))
+        page.wait_for("the URL has it", lambda: f"at={at_ms}" in page.driver.current_url)
+        axis = page.text("#nodes-axis")
+
+        page.driver.refresh()
+        page.wait_for("it is shown again", lambda: page.part("headline").startswith(headline))
+        page.wait_for("the plots have the same window", lambda: page.text("#nodes-axis") == axis)

@@ -10,7 +10,7 @@ from tests.support.page.case import PageTestCase, alive
 from tests.support.page.chromium import Page
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.page.recorded_log import HOUR_MS, SECOND_MS, write_log
-from tests.support.page.times import clock, date_and_time
+from tests.support.page.times import clock, date_and_time, middle
 from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 
@@ -133,13 +133,15 @@ class EndedIncidentTests(LongIncidentCase):
         page.wait_for("that time is shown", lambda: page.part("headline").startswith(f"At {clock(at_ms)}: "))
         self.assertEqual(page.run("return location.search"), f"?at={at_ms}")
 
-    def test_a_click_shows_its_steps_if_the_page_of_the_archive_can_not_be_loaded(self) -> None:
+    def test_a_click_shows_its_stored_time_if_the_page_of_the_archive_can_not_be_loaded(self) -> None:
         page = self.open()
         page.command("Network.enable")
         page.command("Network.setBlockedURLs", urls=["*/archive/*"])
         self.click_incident(page)
         page.wait_for("the steps are shown", lambda: page.mode == "past" and page.find(".step"))
-        self.assertIn("Nothing is stored before", page.part("headline"))
+        oldest_ms = self.daemon.get("/api/stats")[1]["oldest_event_ms"]
+        headline = f"At {clock(middle(oldest_ms, self.incident()['to_ms']))}: Node 3 does not answer"
+        page.wait_for("the middle is shown", lambda: page.part("headline").startswith(headline))
         self.assertEqual(page.text("#archive-note"), "")
 
 

@@ -1,8 +1,9 @@
 /** Keeps the page's view in its URL, and shows the view that a URL names. `url.js` has the format. */
-import { lasts, linkTimes } from "./data/incidents.js";
+import { endOf, lasts, linkTimes } from "./data/incidents.js";
 import { AddressBar } from "./frame/address-bar.js";
 import { followLink, followLinkToSavedEnd } from "./frame/archive.js";
 import { zone } from "./text/clocks.js";
+import { incidentView } from "./time.js";
 import { readUrl, writeUrl } from "./url.js";
 
 export class PageUrl {
@@ -102,7 +103,7 @@ export class PageUrl {
     if (!linked) return;
     if (!page.time.isLive) {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
-      page.time.showStart(linked.from_ms);
+      page.time.showStart(this.#shownStart(linked));
       page.fetchShownTime();
       if (page.step && !page.selection.hasEvents) page.goToStep(page.step);
     } else if (!this.#hasLostItsStart(linked) && !lasts(linked) && !page.selection.hasEvents) {
@@ -115,6 +116,11 @@ export class PageUrl {
     // Without its end, the archive would show the problem to an operator who has just repaired it and reloads.
     if (isPartlyInLog && this.page.time.isLive) followLinkToSavedEnd(id);
     else followLink(id, { isPartlyInLog });
+  }
+
+  #shownStart(incident) {
+    if (lasts(incident)) return incident.from_ms;
+    return incidentView(incident.from_ms, endOf(incident), this.page.oldestAt).start;
   }
 
   #hasLostItsStart(incident) {

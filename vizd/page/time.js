@@ -26,6 +26,17 @@ export function visibleMiddle(from, to) {
   return (from + visibleEnd) / 2;
 }
 
+/**
+ * Where the page shows an incident of [from, to] that is over: the `start` of the span in its window, and the instant
+ * `at`. That is its middle, because at its start, the daemon did not know of the problem yet. If the buffer begins
+ * after that, at `oldest`, it is the middle of the stored rest.
+ */
+export function incidentView(from, to, oldest) {
+  const middle = visibleMiddle(from, to);
+  const hasOnlyItsEnd = middle < oldest && oldest <= to;
+  return hasOnlyItsEnd ? { start: oldest, at: (oldest + to) / 2 } : { start: from, at: middle };
+}
+
 export class Time {
   /** The daemon's time minus `performance.now()`. */
   #offset;

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Time } from "../../../vizd/page/time.js";
+import { HOUR_MS } from "../../../vizd/page/text/numbers.js";
+import { Time, incidentView } from "../../../vizd/page/time.js";
 
 // The time stands still in this process.
 Object.defineProperty(performance, "now", { value: () => 1_234 });
@@ -43,6 +44,21 @@ test("an incident is shown in the smallest window that holds it, with a fifth be
     assert.equal(time.seconds, seconds);
     assert.ok(Math.abs(time.range(800)[0] - (begin - seconds * 200)) < seconds * 10);
   }
+});
+
+test("an incident is shown at its middle while the buffer has that time", () => {
+  for (const oldest of [undefined, 0, 2_000, 5_000]) {
+    assert.deepEqual(incidentView(1_000, 9_000, oldest), { start: 1_000, at: 5_000 });
+  }
+});
+
+test("an incident of which the buffer has only the end is shown at the middle of that", () => {
+  assert.deepEqual(incidentView(1_000, 9_000, 7_000), { start: 7_000, at: 8_000 });
+  assert.deepEqual(incidentView(0, 74 * HOUR_MS, 70 * HOUR_MS), { start: 70 * HOUR_MS, at: 72 * HOUR_MS });
+});
+
+test("an incident that ended before the buffer keeps its own time", () => {
+  assert.deepEqual(incidentView(1_000, 9_000, 10_000), { start: 1_000, at: 5_000 });
 });
 
 test("the daemon's clock is used, even if the browser's is wrong", () => {

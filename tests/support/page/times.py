@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 from tests.support.page.content import PageContent
 
-__all__ = ["clock", "date_and_time", "is_inverted"]
+__all__ = ["clock", "date_and_time", "is_inverted", "middle"]
 
 _BACKGROUND = "return getComputedStyle(document.querySelector(arguments[0])).backgroundColor"
 _TRANSPARENT = "rgba(0, 0, 0, 0)"
@@ -16,6 +16,11 @@ def clock(ms: int) -> str:
 
 def date_and_time(ms: int) -> str:
     return f"{datetime.fromtimestamp(ms // 1_000, UTC):%Y-%m-%d %H:%M:%S}"
+
+
+def middle(from_ms: int, to_ms: int) -> int:
+    """Return the middle of two times. Like the page, it rounds up."""
+    return (from_ms + to_ms + 1) // 2
 
 
 def is_inverted(page: PageContent, selector: str) -> bool:
