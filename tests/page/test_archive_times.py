@@ -3,7 +3,7 @@
 from tests.support.page.axe import violations
 from tests.support.page.case import PageTestCase
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
-from tests.support.page.times import clock, is_inverted, middle
+from tests.support.page.times import clock, date_and_time, is_inverted, middle
 from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.archive_case import ArchiveCase
@@ -68,3 +68,9 @@ class ArchiveTimeTests(PageTestCase):
         page.driver.refresh()
         page.wait_for("it is shown again", lambda: page.part("headline").startswith(headline))
         page.wait_for("the plots have the same window", lambda: page.text("#nodes-axis") == axis)
+
+    def test_the_note_has_the_dates_of_the_gap_between_the_parts(self) -> None:
+        page = self.open(f"/{self.end['page']}")
+        note = page.wait_for("the note is shown", lambda: page.text("#archive-note"))
+        gap = f"from {date_and_time(self.begin['to_ms'])} to {date_and_time(self.end['from_ms'])}"
+        self.assertIn(f"Events {gap} were not kept.", note)

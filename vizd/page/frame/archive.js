@@ -4,7 +4,8 @@
  */
 import { endOf } from "../data/incidents.js";
 import { ApiError, get } from "../net/api.js";
-import { formatClock } from "../text/clocks.js";
+import { formatClock, formatDateAndClock } from "../text/clocks.js";
+import { DAY_MS } from "../text/numbers.js";
 import { byId, element } from "../ui/dom.js";
 
 /** The match of this page's path if it shows a file of the archive; else null. */
@@ -109,7 +110,7 @@ export async function describeArchive() {
     const links = others.map((other) => element("a", `Its ${partName(other)}`, { href: LIVE_PAGE + other.page }));
     const article = shown.part.startsWith("outage") ? "" : "the ";
     const text = `This is ${article}${partName(shown)} of a long incident, from the archive. `;
-    say(text, missingEnd, missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
+    say(text, missingEnd, ...missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
   } catch (error) {
     // After a 401, the caller asks for a token.
     if (!(error instanceof ApiError) || error.status === 401) throw error;
@@ -119,14 +120,16 @@ export async function describeArchive() {
 
 const partName = ({ part }) => part.replace("-", " ");
 
-/** Return a sentence about the times between the parts; nothing if they overlap. */
+/** Return the pieces of a sentence about the times between the parts; none if they overlap. */
 function missingEvents(parts) {
   const pairs = parts.slice(1).map((next, index) => [parts[index].to_ms, next.from_ms]);
   const holes = pairs.filter(([from, to]) => from < to);
-  if (!holes.length) return "";
-  if (holes.length > 1) return "Events between its parts were not kept. ";
+  if (!holes.length) return [];
+  if (holes.length > 1) return ["Events between its parts were not kept. "];
   const [from, to] = holes[0];
-  return `Events from ${formatClock(from)} to ${formatClock(to)} were not kept. `;
+  const format = to - from >= DAY_MS ? formatDateAndClock : formatClock;
+  const instant = (ms) => element("span.instant", format(ms));
+  return ["Events from ", instant(from), " to ", instant(to), " were not kept. "];
 }
 
 /** Show texts and links above the story. */

@@ -4,7 +4,7 @@
  */
 import { endOf, lasts } from "../data/incidents.js";
 import { hasAffected, stakeOf } from "../data/stake.js";
-import { formatClock, formatDate, zoneName } from "../text/clocks.js";
+import { formatClock, formatDateAndClock, zoneName } from "../text/clocks.js";
 import { DAY_MS } from "../text/numbers.js";
 import { add, element, part, setAttribute, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
 import { manualAddress, manualLink } from "../ui/manual.js";
@@ -177,7 +177,7 @@ function spanWithDates(from, end, hasZone) {
 }
 
 function instantPiece(ms, hasZone) {
-  const text = `${formatDate(ms)} ${formatClock(ms)}`;
+  const text = formatDateAndClock(ms);
   return ["instant", hasZone ? `${text} ${zoneName(ms)}` : text];
 }
 

@@ -33,6 +33,9 @@ export function formatDate(ms) {
   return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
 
+/** `2026-01-31 12:07:11` in the page's time zone. */
+export const formatDateAndClock = (ms) => (isKnown(ms) ? `${formatDate(ms)} ${formatClock(ms)}` : UNKNOWN);
+
 /** The start of the day of an instant, or of a day so many `days` earlier, in the page's time zone. */
 export function midnightBefore(ms, days = 0) {
   const hours = -24 * days;
