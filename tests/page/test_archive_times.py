@@ -5,7 +5,6 @@ from tests.support.page.case import PageTestCase
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.page.times import clock, date_and_time, is_inverted, middle
 from tests.support.processes.daemon import Daemon
-from tests.support.tcp_proxy import Proxy
 from tests.support.web.archive_case import ArchiveCase
 
 
@@ -38,9 +37,7 @@ class ArchiveTimeTests(PageTestCase):
         self.assertEqual(violations(page), [])
 
     def test_it_shows_nothing_of_the_cluster_until_it_knows_the_time_of_its_file(self) -> None:
-        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
-        self.addCleanup(proxy.close)
-        page = self.open(f"/{self.begin['page']}", port=proxy.port)
+        page = self.open(f"/{self.begin['page']}", port=self.port_without_websockets())
         reload_and_hold_answers(page, "api/stats")
         # It requests the plots once it has given up on WebSockets, and has taken the time from an answer.
         page.wait_for("it polls", lambda: page.count_requests("api/timeline") and page.mode == "live")

@@ -12,7 +12,6 @@ from tests.support.page.late_answers import deliver_answers, reload_and_hold_ans
 from tests.support.page.recorded_log import HOUR_MS, SECOND_MS, write_log
 from tests.support.page.times import clock, date_and_time, middle
 from tests.support.processes.daemon import Daemon
-from tests.support.tcp_proxy import Proxy
 
 _HEADING = ".part:has(.steps) > .heading"
 _FITS = """
@@ -36,12 +35,15 @@ class LongIncidentCase(PageTestCase):
     recent_s = 150
 
     def start_daemon(self, *options: str) -> Daemon:
-        directory = Path(self.mktemp()).absolute()
+        self.log_directory = Path(self.mktemp()).absolute()
         now_ms = time.time_ns() // 1_000_000
         self.first_ms = now_ms - self.dead_hours * HOUR_MS
         gap_ms = range(self.first_ms + 20 * SECOND_MS, now_ms - self.recent_s * SECOND_MS)
-        write_log(directory, self.first_ms, now_ms - SECOND_MS, self.events_at, gap_ms)
-        return super().start_daemon("--data-dir", str(directory), *options)
+        write_log(self.log_directory, self.first_ms, now_ms - SECOND_MS, self.events_at, gap_ms)
+        return self.start_with_log(*options)
+
+    def start_with_log(self, *options: str) -> Daemon:
+        return super().start_daemon("--data-dir", str(self.log_directory), *options)
 
     def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
         if at_ms == self.first_ms:
@@ -111,11 +113,10 @@ class EndedIncidentTests(LongIncidentCase):
         self.assertEqual(page.run("return location.search"), "?window=15&incidents=true")
 
     def test_its_link_opens_the_archive_if_the_incidents_arrive_before_the_start_of_the_log(self) -> None:
-        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
-        self.addCleanup(proxy.close)
-        page = self.open("/health", port=proxy.port)
+        port = self.port_without_websockets()
+        page = self.open("/health", port=port)
         page.run("history.replaceState(null, '', arguments[0])", f"/?incident={self.incident_id}")
-        reload_and_hold_answers(page, f":{proxy.port}/api/stats")
+        reload_and_hold_answers(page, f":{port}/api/stats")
         page.wait_for("the incidents have arrived", lambda: page.find(".step"))
         deliver_answers(page)
         self.wait_for_archive(page)
@@ -125,11 +126,9 @@ class EndedIncidentTests(LongIncidentCase):
         self.assert_stays_on_live_page(self.open(f"/?at={at_ms}&incident={self.incident_id}"))
 
     def test_its_page_of_the_archive_shows_the_time_of_a_link_without_websockets(self) -> None:
-        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
-        self.addCleanup(proxy.close)
         # The end of the file must be in another second, because the headline would name that time too.
         at_ms = self.incident()["to_ms"] - 5 * SECOND_MS
-        page = self.open(f"/archive/{self.incident_id}/?at={at_ms}", port=proxy.port)
+        page = self.open(f"/archive/{self.incident_id}/?at={at_ms}", port=self.port_without_websockets())
         page.wait_for("that time is shown", lambda: page.part("headline").startswith(f"At {clock(at_ms)}: "))
         self.assertEqual(page.run("return location.search"), f"?at={at_ms}")
 
@@ -180,21 +179,14 @@ class OpenIncidentTests(LongIncidentCase):
 
 
 class UnsavedEndTests(LongIncidentCase):
-    """The incident closes after the return of the node, but the archive can't save its end."""
-
-    recent_s = 0
+    """The incident closes after the return of the node, but the archive has only a part from before that."""
 
     def start_daemon(self, *options: str) -> Daemon:
         self.archive = Path(self.mktemp()).absolute()
-        return super().start_daemon("--incident-end-s", "1", "--incident-dir", str(self.archive))
-
-    def test_its_link_stays_on_the_live_page(self) -> None:
-        self.daemon.wait_until(lambda: "begin" in self.archived_parts())
-        self.daemon.wait_until(self.block_saving)
-        self.revive_node()
-        self.daemon.wait_until(lambda: not self.incident()["open"])
-        self.assert_stays_on_live_page(self.open(f"/?incident={self.incident_id}"))
-        self.assertEqual(self.archived_parts(), ["begin"])
+        options = ("--incident-end-s", "1", "--incident-dir", str(self.archive))
+        # A daemon that stops saves the last minutes of an open incident.
+        super().start_daemon(*options).end()
+        return self.start_with_log(*options)
 
     def block_saving(self) -> bool:
         """Put a directory in place of the archive's temporary file. Return false if that file is being written."""
@@ -203,6 +195,25 @@ class UnsavedEndTests(LongIncidentCase):
         except FileExistsError:
             return False
         return True
+
+    def has_saved_end(self) -> bool:
+        answer = self.daemon.get(f"/api/incidents/{self.incident_id}")[1]
+        return answer["parts"][-1]["to_ms"] >= answer["incident"]["to_ms"]
+
+    def test_its_link_stays_on_the_live_page_until_it_is_loaded_after_the_save(self) -> None:
+        self.daemon.wait_until(self.block_saving)
+        self.revive_node()
+        self.daemon.wait_until(lambda: not self.incident()["open"])
+        self.assertFalse(self.has_saved_end())
+        # Without WebSockets, the page keeps polling often although the cluster is healthy.
+        page = self.open(f"/?incident={self.incident_id}", port=self.port_without_websockets())
+        self.assert_stays_on_live_page(page)
+
+        (self.archive / ".saving").rmdir()
+        self.daemon.wait_until(self.has_saved_end)
+        self.assert_stays_on_live_page(page)
+        page.driver.refresh()
+        self.wait_for_archive(page)
 
 
 class DateTests(LongIncidentCase):

@@ -15,6 +15,7 @@ from tests.support.page.chromium import Page, open_page
 from tests.support.page.content import PATIENCE_S, PageContent
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.simulator import Cluster
+from tests.support.tcp_proxy import Proxy
 from vizd.client.publisher import Publisher
 
 __all__ = ["PageTestCase", "alive", "elected"]
@@ -52,6 +53,12 @@ class PageTestCase(SynchronousTestCase):
         cluster = Cluster(self.daemon.grpc_port, *options)
         self.addCleanup(cluster.stop)
         return cluster
+
+    def port_without_websockets(self) -> int:
+        """Start a proxy that refuses WebSockets in front of ``self.daemon``, and return its port."""
+        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
+        self.addCleanup(proxy.close)
+        return proxy.port
 
     def connect(self, node: int = 1, name: str = "node-1") -> Publisher:
         """Open the stream of a node to ``self.daemon``. It publishes only the events given to ``tell``."""
