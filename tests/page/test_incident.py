@@ -301,9 +301,7 @@ class BrowserTests(DeadNodeCase):
         self.assertIn("static/", page.text("#missing"))
 
     def test_if_a_proxy_blocks_websockets_the_page_says_so_and_shows_the_cluster(self) -> None:
-        proxy = Proxy(self.daemon.http_port, refused="/ws/events")
-        self.addCleanup(proxy.close)
-        page = self.open(port=proxy.port)
+        page = self.open(port=self.port_without_websockets())
         page.wait_for("the proxy is named", lambda: "proxy" in page.part("header"))
         page.wait_for("the incident is shown", lambda: "Node 3 " in page.part("headline") and page.find(".step"))
         page.wait_for("it is live", lambda: page.mode == "live")
