@@ -47,6 +47,7 @@ class ArchiveTimeTests(PageTestCase):
         self.assertEqual(page.driver.title, "No data - NoriKV")
         self.assertTrue(is_inverted(page, "#header"))
 
+        page.press(" ")  # A pause must not stop at the present time.
         deliver_answers(page)
         headline = f"At {clock(self.begin['to_ms'])}: Node 2 died"
         page.wait_for("the summary is shown", lambda: page.part("headline").startswith(headline))

@@ -7,6 +7,8 @@ import { WINDOWS_S } from "./time.js";
 export function listenToKeys(/** @type {Page} */ page) {
   document.body.addEventListener("keydown", (event) => {
     if (page.isWall || document.querySelector("dialog[open]")) return;
+    // The controls are hidden, and a pause would stop at the present time, which the file does not have.
+    if (page.awaitsFile) return;
     const target = /** @type {Element} */ (event.target);
     const key = keyOf(event);
     // The keys that select a row also work from the buttons and the filter. A menu or an input method needs them.

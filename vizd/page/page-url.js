@@ -99,7 +99,7 @@ export class PageUrl {
     this.#linkedIncident = undefined;
     // The user may have left the incident meanwhile.
     if (page.selection.incident !== id) return;
-    if (this.#needsArchive(linked)) this.#goToArchive(id, linked);
+    if (this.#needsArchive(linked)) this.#tryArchive(id, linked);
     if (!linked) return;
     if (!page.time.isLive) {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
@@ -111,13 +111,15 @@ export class PageUrl {
     }
   }
 
-  #goToArchive(id, linked) {
+  /** Replace this page by that of the archive, if the archive has what the link asks for. */
+  #tryArchive(id, linked) {
     const isPartlyInLog = linked !== undefined;
     // Without its end, the archive would show the problem to an operator who has just repaired it and reloads.
     if (isPartlyInLog && this.page.time.isLive) followLinkToSavedEnd(id);
     else followLink(id, { isPartlyInLog });
   }
 
+  /** The time to which `openIncident` aligns the window of the plots. */
   #shownStart(incident) {
     if (lasts(incident)) return incident.from_ms;
     return incidentView(incident.from_ms, endOf(incident), this.page.oldestAt).start;
