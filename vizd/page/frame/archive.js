@@ -25,37 +25,31 @@ function livePageAddress() {
  * Back returns to this view.
  */
 export async function openArchived(id, { isPartlyInLog }) {
-  const address = await findAddress(id, isPartlyInLog);
+  const address = await findAddress(id, { isPartlyInLog });
   if (address) location.assign(address);
   return address !== undefined;
 }
 
 /** The URL names an incident that the log lacks, wholly or in part. If another page has it, replace this page by that. */
 export async function followLink(id, { isPartlyInLog }) {
-  const address = await findAddress(id, isPartlyInLog);
+  const address = await findAddress(id, { isPartlyInLog });
   if (address) location.replace(address);
 }
 
 /** As `followLink` for an incident that is partly in the log, but only if it is closed and the archive has its end. */
 export async function followLinkToSavedEnd(id) {
-  try {
-    const { incident, parts } = await get(`api/incidents/${id}`);
-    if (isUnfinished(incident, parts)) return;
-    const address = await addressOf(incident, parts);
-    if (address) location.replace(address);
-  } catch (error) {
-    // This page shows the steps, so a failure needs no message.
-    if (!(error instanceof ApiError)) throw error;
-  }
+  const address = await findAddress(id, { isPartlyInLog: true, needsSavedEnd: true });
+  if (address) location.replace(address);
 }
 
 /**
  * As `addressOf`, but by id, and undefined after a failure. If the incident `isPartlyInLog`, this page can show it, and
- * the failure needs no message.
+ * the failure needs no message. With `needsSavedEnd`, an unfinished incident has no address.
  */
-async function findAddress(id, isPartlyInLog) {
+async function findAddress(id, { isPartlyInLog, needsSavedEnd = false }) {
   try {
     const { incident, parts } = await get(`api/incidents/${id}`);
+    if (needsSavedEnd && isUnfinished(incident, parts)) return undefined;
     return await addressOf(incident, parts);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
