@@ -112,6 +112,17 @@ class EndedIncidentTests(LongIncidentCase):
         page.wait_for("the list is shown", lambda: page.mode == "live" and page.find("[data-part=incidents] .incident"))
         self.assertEqual(page.run("return location.search"), "?window=15&incidents=true")
 
+    def test_back_from_the_archive_does_not_follow_its_link_again(self) -> None:
+        # The open list keeps this link on the live page. Once it is closed, the URL is one that leads to the archive.
+        page = self.open(f"/?incident={self.incident_id}&incidents=true")
+        page.wait_for("the start of the log is known", lambda: page.text("#live-word") == "Live" and page.has_data)
+        page.shown("[data-part=incidents] .incident[data-incident]")
+        page.press("i")
+        page.shown("#blocks button").click()
+        self.wait_for_archive(page)
+        page.driver.back()
+        self.assert_stays_on_live_page(page)
+
     def test_its_link_opens_the_archive_if_the_incidents_arrive_before_the_start_of_the_log(self) -> None:
         port = self.port_without_websockets()
         page = self.open("/health", port=port)
