@@ -1,13 +1,12 @@
-"""The tables of the documentation that follow from declarations in the code."""
+"""The tables and lists of the documentation that follow from declarations in the code."""
 
+import json
+import textwrap
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import partial
 
+from tools.samples import example
 from vizd.diagnosis.findings.rules import RULES
-from vizd.diagnosis.incidents.text.sentences import problem_clause
-from vizd.diagnosis.incidents.tracking.problem import CAUSES, RULES_BY_NAME, Problem
-from vizd.diagnosis.verdicts.labels import Labels
-from vizd.eventlog.window import START
+from vizd.diagnosis.incidents.tracking.problem import CAUSES
 from vizd.events.catalogue import TYPES, Field, Kind
 from vizd.messages import incidents
 from vizd.monitoring.metric_definitions import METRICS
@@ -21,15 +20,7 @@ __all__ = ["TABLES", "markdown"]
 Rows = Iterator[Sequence[object]]
 """The first row has the headings."""
 
-_EXAMPLE_VALUES = {"free": "less than 4 GiB",
-    "outcome": "end with an error",
-    "percent": "at least 30 %", "address": "10.0.1.10:7447", "trouble": "refuses connections",
-    "leaders": "nodes 1 and 4", "count": "6", "time": "25 s", "p99": "197 ms", "reason": "no compaction runs",
-    "pressure": "92 %", "skew": "3 s ahead", "late": "12 s",
-}  # fmt: skip
-"""Examples of ``Case.values``."""
-_WRITTEN_AS_LISTS = {"rules"}
-"""Their cells have several sentences, which are hard to read in columns."""
+_LINE_WIDTH = 125
 
 
 def markdown(name: str) -> str:
@@ -39,11 +30,19 @@ def markdown(name: str) -> str:
     """
     if name not in TABLES:
         raise ValueError(f"there is no generated table {name!r}: use one of {', '.join(TABLES)}")
-    headings, *rows = TABLES[name]()
-    if name in _WRITTEN_AS_LISTS:
-        return "".join(_list_item(headings, row) for row in rows)
+    return TABLES[name]()
+
+
+def _as_columns(table: Rows) -> str:
+    headings, *rows = table
     head, *lines = (f"| {' | '.join(map(str, row))} |\n" for row in (headings, *rows))
     return "".join([head, "|---" * len(headings) + "|\n", *lines])
+
+
+def _as_list(table: Rows) -> str:
+    """Return a table whose cells have several sentences, which are hard to read in columns."""
+    headings, *rows = table
+    return "".join(_list_item(headings, row) for row in rows)
 
 
 def _list_item(headings: Sequence[object], row: Sequence[object]) -> str:
@@ -77,6 +76,12 @@ def _key(kind: Kind) -> str:
     return key
 
 
+def _event_examples() -> str:
+    """Return a code block with one event of each type."""
+    lines = [json.dumps(example(event_type), separators=(",", ":")) for event_type in TYPES]
+    return "\n".join(["```json", *lines, "```\n"])
+
+
 def _rules() -> Rows:
     yield "rule", "Opens", "Closes", "Limits"
     for rule in RULES:
@@ -91,17 +96,10 @@ def _thresholds() -> Rows:
             yield f"`{rule.name}`", f"`{each.name}`", each.default, f"{each.minimum} to {each.maximum}", each.meaning
 
 
-def _sentences() -> Rows:
-    """Yield examples about node 2 and shard 7. The rules are in the order in which they explain each other."""
-    yield "rule", "title", "second sentence", "after the end"
-    labels = Labels()
-    for rule in CAUSES:
-        wording, problem = RULES_BY_NAME[rule].wording, Problem(rule, "", 2, 7, 0, START, values=_EXAMPLE_VALUES)
-        # Its values only select the sentence for a node with a probe, and most nodes have none.
-        if rule == "fsync-stopped":
-            problem.values = {}
-        clauses = (problem_clause(each, [problem], labels) for each in (wording.title, wording.rest, wording.ended))
-        yield f"`{rule}`", *(("see below", "", "") if problem.traits.is_absence else map(labels.sentence, clauses))
+def _causes() -> str:
+    """Return the names of the rules, in the order in which they explain each other."""
+    names = ", ".join(f"`{rule}`" for rule in CAUSES)
+    return textwrap.fill(f"{names}.", _LINE_WIDTH, break_on_hyphens=False) + "\n"
 
 
 def _metrics() -> Rows:
@@ -130,15 +128,27 @@ def _stats() -> Rows:
     return _fields(properties | {name: properties[name] | {"items": each} for name, each in items.items()})
 
 
-TABLES: dict[str, Callable[[], Rows]] = {
-    "events": _events,
-    "rules": _rules,
-    "thresholds": _thresholds,
-    "sentences": _sentences,
-    "metrics": _metrics,
-    "stats": _stats,
-    "summary": partial(_fields, schema_of(incidents.Summary, formats=ALL_FORMATS)["properties"]),
-    "incident": partial(_fields, schema_of(incidents.IncidentUpdate, formats=ALL_FORMATS)["properties"]),
-    "reachability": partial(_fields, schema_of(incidents.Reachability)["properties"]),
-    "copies": partial(_fields, schema_of(incidents.Copies)["properties"]),
+def _message_fields(message: type) -> Rows:
+    return _fields(schema_of(message, formats=ALL_FORMATS)["properties"])
+
+
+def _answer_fields(answer: type) -> Rows:
+    """Yield the fields of an answer, without those inside ``stale``, which the table of the summary has."""
+    properties = schema_of(answer)["properties"]
+    stale = {"description": "as in the [summary](#incidents)"}
+    return _fields(properties | {"stale": stale})
+
+
+TABLES: dict[str, Callable[[], str]] = {
+    "events": lambda: _as_columns(_events()),
+    "event examples": _event_examples,
+    "rules": lambda: _as_list(_rules()),
+    "thresholds": lambda: _as_columns(_thresholds()),
+    "causes": _causes,
+    "metrics": lambda: _as_columns(_metrics()),
+    "stats": lambda: _as_columns(_stats()),
+    "summary": lambda: _as_columns(_message_fields(incidents.Summary)),
+    "incident": lambda: _as_columns(_message_fields(incidents.IncidentUpdate)),
+    "reachability": lambda: _as_columns(_answer_fields(incidents.Reachability)),
+    "copies": lambda: _as_columns(_answer_fields(incidents.Copies)),
 }
