@@ -5,7 +5,9 @@ import textwrap
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from tools.samples import example
+from vizd.diagnosis.findings.rule import NodeRule, after_s
 from vizd.diagnosis.findings.rules import RULES
+from vizd.diagnosis.findings.rules.disk import NEEDS_PROBE
 from vizd.diagnosis.incidents.tracking.problem import CAUSES
 from vizd.events.catalogue import TYPES, Field, Kind
 from vizd.messages import incidents
@@ -46,9 +48,9 @@ def _as_list(table: Rows) -> str:
 
 
 def _list_item(headings: Sequence[object], row: Sequence[object]) -> str:
-    """Return the first cell as an item, with a nested item for each other cell."""
+    """Return the first cell as an item, with a nested item for each other cell that is not empty."""
     subject, *cells = row
-    nested = (f"  - *{heading}:* {cell}\n" for heading, cell in zip(headings[1:], cells, strict=True))
+    nested = (f"  - *{heading}:* {cell}\n" for heading, cell in zip(headings[1:], cells, strict=True) if cell)
     return "".join([f"- {subject}\n", *nested])
 
 
@@ -85,14 +87,34 @@ def _event_examples() -> str:
 def _rules() -> Rows:
     yield "rule", "Opens", "Closes", "Limits"
     for rule in RULES:
-        properties = f"{rule.severity}, adds up" if rule.adds_up else rule.severity
-        yield f"**`{rule.name}`** ({properties})", rule.opens_when, rule.closes_when, rule.limitations
+        labels = [rule.severity]
+        if rule.adds_up:
+            labels.append("adds up")
+        if issubclass(rule, NodeRule):
+            labels.append("closes on disconnect")
+        if rule.limitations.startswith(NEEDS_PROBE):
+            labels.append("needs a probe")
+        limits = rule.limitations.removeprefix(NEEDS_PROBE).strip()
+        yield f"**`{rule.name}`** ({', '.join(labels)})", rule.opens_when, rule.closes_when, limits
+
+
+def _waits() -> Rows:
+    """Yield the rules that have the common threshold ``after_s``, grouped by its default."""
+    common = after_s(0)
+    yield f"default of `{common.name}` (range: {common.minimum} to {common.maximum})", "rules"
+    for default in sorted({each.default for rule in RULES for each in rule.thresholds}):
+        names = [f"`{rule.name}`" for rule in RULES if after_s(default) in rule.thresholds]
+        if names:
+            yield default, ", ".join(names)
 
 
 def _thresholds() -> Rows:
+    """Yield the thresholds that ``_waits`` does not have."""
     yield "rule", "threshold", "default", "range", "meaning"
     for rule in RULES:
         for each in rule.thresholds:
+            if each == after_s(each.default):
+                continue
             yield f"`{rule.name}`", f"`{each.name}`", each.default, f"{each.minimum} to {each.maximum}", each.meaning
 
 
@@ -143,6 +165,7 @@ TABLES: dict[str, Callable[[], str]] = {
     "events": lambda: _as_columns(_events()),
     "event examples": _event_examples,
     "rules": lambda: _as_list(_rules()),
+    "waits": lambda: _as_columns(_waits()),
     "thresholds": lambda: _as_columns(_thresholds()),
     "causes": _causes,
     "metrics": lambda: _as_columns(_metrics()),

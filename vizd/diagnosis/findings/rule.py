@@ -130,7 +130,7 @@ class Rule:
     :cvar wording: the sentences of its incidents.
     :cvar advice: what to do about them. ``docs/howto/runbook.md`` has more, in a section with the name of the rule.
     :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``.
-    :cvar closes_when: when it closes, for the same table.
+    :cvar closes_when: when it closes, for the same table. It leaves out what holds for each ``NodeRule``.
     :cvar limitations: what the rule can't find, or may get wrong, for the same table.
     :cvar kinds: the kinds of events that ``process_event`` receives.
     :cvar inputs: the rule is reported as having no data until one of these has occurred: a kind or type of events,

@@ -23,7 +23,8 @@ from vizd.diagnosis.verdicts.storage.free_space import SHARD_BYTES, FreeSpace
 
 __all__ = ["DiskHanging", "DiskFull", "DiskFailing", "DiskRunningOut", "DiskNearlyFull", "ProbeFailing"]
 
-_NEEDS_PROBE = "The node needs a [probe](../howto/connecting-a-node.md)."
+NEEDS_PROBE = "The node needs a probe."
+"""The first limitation of each rule here. The manual shows it as a label, which it explains once."""
 _KERNEL_LOG = "Look for I/O errors in the kernel [log|logs] of {node} around {since}."
 _TOGETHER_MS = 2_000
 """Probes meet a failure of shared storage within this time. They get one start, so the first message names them all."""
@@ -33,7 +34,7 @@ _RETURNED_SHARE = 0.75
 _MAX_DEFAULT_SHARE_BYTES = 100 << 30
 _NO_PROBE_MS = 30_000
 """A new process has this long to start its probe."""
-_TOO_LITTLE = "`free_mib` is free, or [the trend](verdicts.md#disks) uses up the space in `within_s`"
+_SOON_FULL = "the disk is [forecast](verdicts.md#free-space) to be full within `within_s`"
 _PROBE_ERROR = "<the probe fails with {error}|>"
 _ERROR_OF_EACH = "<on {node}, the probe fails with {error}|>"
 
@@ -45,8 +46,8 @@ class _DiskStateRule(Rule):
     """
 
     symbol = "limit"
-    closes_when = "A probe succeeds; or the node stops its probe, leaves or dies."
-    limitations = _NEEDS_PROBE
+    closes_when = "A probe succeeds."
+    limitations = NEEDS_PROBE
     inputs = PROBE_KINDS
     state: ClassVar[str]
     finding_text: ClassVar[str]
@@ -88,7 +89,9 @@ class DiskHanging(_DiskStateRule):
     advice = Guidance(
         action="Check the [disk|disks] of {node}, and the connection to network storage.", check=_KERNEL_LOG
     )
-    opens_when = f"A probe of the disk has not returned for `after_s`, and for at least {duration_text(HANGING_MS)}."
+    opens_when = (
+        f"A probe of the disk has not returned for `after_s`, or for {duration_text(HANGING_MS)} if that is longer."
+    )
     thresholds = (after_s(10),)
     named_after_ms = HANGING_MS
     adds_up = True
@@ -136,8 +139,9 @@ class DiskFailing(_DiskStateRule):
     )
     advice = Guidance(action="On {node}, check that the data directory is mounted and writable.", check=_KERNEL_LOG)
     opens_when = (
-        "The probes of the disk fail with another error for `after_s`. They have worked before; or it is an error of"
-        " the device or the file system, and the node has stored no write since."
+        "The probes of the disk fail for `after_s`, and not because it is full. If no probe has worked yet, the probe"
+        " may only have a wrong directory. The finding then opens only for an error of the device or the file system,"
+        " and only if the node has stored no write since the errors began."
     )
     thresholds = (after_s(5),)
     adds_up = True
@@ -180,12 +184,7 @@ class _SpaceRule(Rule):
         check="Check what has used the disk space of {node} around {since}.",
     )
     closes_after_ms = 10_000
-    closes_when = (
-        f"For {duration_text(closes_after_ms)}, a quarter more is free than the thresholds ask for, and clearly more"
-        " than at its start. If the loss only stops, it closes after 45 s (critical) or an hour (warning). It also"
-        " closes if the node stops its probe, leaves or dies."
-    )
-    limitations = f"{_NEEDS_PROBE} The free space does not show a quota."
+    limitations = f"{NEEDS_PROBE} The free space does not show a quota."
     kinds = ("Lsm.DiskProbe",)
     inputs = PROBE_KINDS
 
@@ -258,7 +257,12 @@ class DiskRunningOut(_SpaceRule):
         began="the lack of space on {node} became critical",
         over="the lack of space on {node} is no longer critical",
     )
-    opens_when = f"For `after_s`, less than {_TOO_LITTLE}."
+    opens_when = f"For `after_s`, less than `free_mib` is free, or {_SOON_FULL}."
+    closes_when = (
+        "The free space stays at least 25 % above what the thresholds require. This must last for"
+        f" {duration_text(_SpaceRule.closes_after_ms)} if clearly more is free than when the problem began, and for"
+        f" {duration_text(calm_ms)} if the disk has only stopped filling."
+    )
     thresholds = (*_space_thresholds(within_s=300), after_s(5))
 
 
@@ -275,7 +279,11 @@ class DiskNearlyFull(_SpaceRule):
         began="",
         over="the [disk|disks] of {node} [has|have] enough space again",
     )
-    opens_when = f"Less than `percent` (by default at most 100 GiB) or {_TOO_LITTLE}."
+    opens_when = (
+        f"Less than `percent` of the disk is free, or less than `free_mib`; or {_SOON_FULL}. Unless you set `percent`"
+        " yourself, it requires at most 100 GiB."
+    )
+    closes_when = "As for `disk-running-out`, but the wait is an hour if the disk has only stopped filling."
     thresholds = (
         Threshold("percent", 5, minimum=0, maximum=100, meaning="share of the disk that should be free"),
         *_space_thresholds(within_s=900),

@@ -42,12 +42,14 @@ class FlushUnfinished(Rule):
         " node sends messages and has lost no events."
     )
     closes_when = (
-        f"The flush completes after all; or {duration_text(_LAPSES_AFTER_MS)} after a later one has completed; or the"
-        " node restarts, leaves or dies. Only the first shows that no keys are lost."
+        "The flush completes after all, which shows that no keys are lost. The finding also closes"
+        f" {duration_text(_LAPSES_AFTER_MS)} after a later flush has completed, or when the node restarts, leaves or"
+        " dies. In these cases, keys may be lost."
     )
     limitations = (
-        "A flush that hangs looks like one that has failed. So can flushes of one engine that overlap without a break"
-        " for as long. A failure is missed if the node restarts or loses events before the flush is overdue."
+        "A flush that hangs looks like one that has failed. A false finding can open if the flushes of an engine"
+        " overlap without a break for the whole time limit. A failure is missed if the node restarts or loses events"
+        " before the flush is overdue."
     )
     inputs = ("Lsm.FlushStart",)
 

@@ -50,14 +50,15 @@ class FsyncStopped(NodeRule):
         check="Look for I/O errors in the kernel [log|logs] of {node} around {since}.",
     )
     opens_when = (
-        "A node that is up has reported no fsync for `after_s`, while other nodes go on, and its clients"
-        " [are not the reason](verdicts.md#disks)."
+        "A node that is up has reported no fsync for `after_s`, while other nodes report fsyncs. The daemon has [ruled"
+        " out](verdicts.md#disks) that the node only lacks writes from clients."
     )
     closes_when = (
-        "It reports an fsync; or it has never reported an fsync, and applies a write; or its probe hangs, or finds the"
-        " disk full or failing; or it is not up any more."
+        "The node reports an fsync, or is no longer up. If it has never reported an fsync, an applied write is enough."
+        " The finding also closes if the node's probe hangs, or finds the disk full or failing: other rules report"
+        " that."
     )
-    limitations = "The rule finds nothing if the fsyncs of all nodes have stopped. `disk-hanging` does."
+    limitations = "The rule finds nothing if the fsyncs of all nodes have stopped. `disk-hanging` covers this case."
     inputs = ("Wal.Fsync",)
     # After 7 s, a node that sends nothing at all no longer counts as up, and so gets no finding from this rule.
     thresholds = (after_s(7),)
@@ -141,13 +142,13 @@ class SlowFsync(NodeRule):
     )
     closes_after_ms = 10_000
     opens_when = (
-        "The 99th percentile of a node's fsync times is above `objective_ms` in each second with an fsync,"
-        f" for `after_s`, and there is no pause of {duration_text(_MAX_PAUSE_MS)}. On a node without fsyncs, the"
+        "For `after_s`, the p99 of a node's fsync times is above `objective_ms` in each second that has an fsync."
+        f" After {duration_text(_MAX_PAUSE_MS)} without an fsync, this wait starts again. On a node without fsyncs, the"
         " probes of its disk count instead."
     )
     closes_when = (
-        f"It is not above `objective_ms` for {duration_text(closes_after_ms)}; or there is no fsync for"
-        f" {duration_text(_LAPSES_AFTER_MS)}; or the node disconnects, restarts, leaves or dies."
+        f"The p99 stays at or below `objective_ms` for {duration_text(closes_after_ms)}; or there is no fsync for"
+        f" {duration_text(_LAPSES_AFTER_MS)}."
     )
     limitations = "The percentiles are computed from bins, and can be wrong by up to 1/16."
     kinds = ("Lsm.DiskProbe",)

@@ -78,12 +78,14 @@ class WritesLost(Rule):
         check=f"{_READ_BACK} Write the missing ones again.",
     )
     opens_when = (
-        "Writes to an engine were overdue, and later ones end. After its backlog, and for"
-        f" {duration_text(_CONFIRMED_MS)}, begun minus ended writes stays higher than before, and falls no further."
+        "Writes to an engine were overdue and never end, although later writes do. The daemon sees this in the number"
+        " of unfinished writes, which have begun and not ended. It first lets the engine apply the writes that have"
+        f" queued up. The finding opens if the number then does not fall for {duration_text(_CONFIRMED_MS)}, and is"
+        " still higher than before the overdue writes."
     )
     closes_when = (
-        f"After {duration_text(_LAPSES_AFTER_MS)}, which does not show that the keys are back. Or the writes end after"
-        " all: then none is lost, and the incident says that they hung."
+        f"After {duration_text(_LAPSES_AFTER_MS)}, even if the keys are still missing. The finding closes earlier if"
+        " the writes end after all. Then none is lost, and the incident says that they hung."
     )
     limitations = (
         "The node has to send the [counters of its engines](../howto/connecting-a-node.md). A loss is missed if the"

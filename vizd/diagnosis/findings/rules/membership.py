@@ -77,7 +77,10 @@ class NodeSuspected(_NodeStateRule):
         check="Look for network errors in the [log|logs] of {node} around {since}.",
     )
     opens_when = "A node is `partitioned`; or it sends no data, and Swim suspects it."
-    closes_when = "The reports about it end; or it is dead or unreachable (`node-dead`), has left, or is forgotten."
+    closes_when = (
+        "Swim's reports about the node end; or the node is dead or unreachable (`node-dead`), has left, or is"
+        " forgotten."
+    )
     limitations = "A report that the node is alive may be lost."
     state = "suspect"
     finding_texts: ClassVar = {PARTITIONED: "has lost contact with other nodes", NOT_REPORTING: "is suspected"}
@@ -103,7 +106,7 @@ class NodeDead(_NodeStateRule):
         " or it is watched, and its port has been closed for 5 s."
     )
     closes_when = "It sends data again, has left, or is forgotten; or the nodes that confirmed it withdraw this."
-    limitations = "An unreachable node may still run, in a part of the network that reaches neither side."
+    limitations = "An unreachable node may still run, cut off from both the daemon and the other nodes."
     state = "dead"
     finding_texts: ClassVar = {
         DEAD: "was confirmed dead",
@@ -250,9 +253,9 @@ class RestartLoop(Rule):
     )
     opens_when = "A node has restarted `times` times within `within_s`, without leaving first."
     closes_when = (
-        "There is no restart for twice the longest of the last intervals, from"
-        f" {duration_text(_MIN_LOOP_LAPSE_MS)} to {duration_text(_MAX_LOOP_LAPSE_MS)}; or the node leaves or is"
-        " forgotten."
+        "The node stops restarting, leaves or is forgotten. The daemon waits for another restart for twice the longest"
+        f" interval between the last ones: at least {duration_text(_MIN_LOOP_LAPSE_MS)}, and at most"
+        f" {duration_text(_MAX_LOOP_LAPSE_MS)}."
     )
     limitations = "A process that ends before it connects to the daemon is not counted."
     inputs = ("Hello",)

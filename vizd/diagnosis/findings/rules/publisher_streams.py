@@ -85,9 +85,10 @@ class NodeMissing(Rule):
         check="Look at the [log|logs] of {node} around {since}.",
     )
     opens_when = (
-        "A member that has sent data or is in `--watch`, and has not left, sends no data for `always_after_s`; or for"
-        " `after_s`, unless it [may still work](verdicts.md#a-node-that-sends-no-data)."
-        f" Or all nodes had left, and it is not back {duration_text(PLANNED_START_MS)} after the first one."
+        "A member sends no data for `after_s`, and has not left. If it [may still"
+        " work](verdicts.md#a-node-that-sends-no-data), the wait is `always_after_s`. This applies to members that"
+        " have sent data before, or are in `--watch`. After all nodes have left, a finding also opens for a node that"
+        f" is still away {duration_text(PLANNED_START_MS)} after the first node has returned."
     )
     closes_when = "It sends data again, is dead or unreachable (`node-dead`), leaves, or is forgotten."
     limitations = "The node may be running, and only be unable to reach the daemon."
@@ -275,7 +276,7 @@ class NodeLossy(Rule):
         ),
         check="Look at the [log|logs] of {node} before {since} for what the daemon has missed.",
     )
-    opens_when = "Events of a node were lost, unless the daemon made the node wait: `daemon-late` reports that."
+    opens_when = "Events of a node were lost. If the daemon made the node wait, `daemon-late` reports the loss instead."
     closes_when = "No more events are lost for `quiet_s`."
     limitations = "The content of the lost events is not known."
     inputs = ("Hello",)
@@ -327,10 +328,7 @@ class ClockSkew(NodeRule):
         ),
     )
     opens_when = "A node's clock differs from the daemon's by more than `limit_ms` for `after_s`."
-    closes_when = (
-        f"The difference is below {_SKEW_CLOSING_PERCENT}% of `limit_ms`; or the node disconnects, restarts, leaves or"
-        " dies."
-    )
+    closes_when = f"The difference is below {_SKEW_CLOSING_PERCENT}% of `limit_ms`."
     limitations = "Either of the two clocks may be wrong. A delayed message looks like a clock that is behind."
     inputs = ("sent_ms",)
     thresholds = (
@@ -417,10 +415,11 @@ class DaemonLate(Rule):
         check="Look at the load and the clock of the daemon's host around {since}.",
     )
     opens_when = (
-        "The overloaded daemon makes nodes wait for `after_s`, or a waiting node drops events. It also opens if, for"
-        " `after_s`, the messages of most nodes take `limit_ms` longer than their fastest ones did."
+        "The overloaded daemon makes nodes wait for `after_s`, or a waiting node drops events. The finding also opens"
+        " if the messages of most nodes are more than `limit_ms` late for `after_s`. The delay of a node is measured"
+        " against its fastest message."
     )
-    closes_when = "No node has to wait, and the messages arrive earlier again."
+    closes_when = "No node has to wait, and the messages are at most `limit_ms` late."
     limitations = (
         "A slow network to the daemon also makes messages late, and so does a clock of the daemon that is set forward."
         " With only one node, `clock-skew` reports these."

@@ -140,9 +140,9 @@ class WritesFailing(Rule):
     )
     opens_when = "For `for_s`, at least 10 % of the writes to a node [fail](watching.md#failing-writes)."
     closes_when = (
-        "Its writes succeed again, or fewer than 5 % fail; or its clients have moved to other nodes; or it restarts or"
-        " dies. If its writes only had no outcome, also when any shard commits one. Clients that give up do not close"
-        " it."
+        "Writes to the node succeed again, or fewer than 5 % fail; or its clients have moved to other nodes; or it"
+        " restarts or dies. If the writes had no outcome, rather than an error, the finding also closes when any shard"
+        " commits a write. It stays open if the clients only stop trying."
     )
     limitations = "Only watched nodes report requests, and only those over gRPC."
     inputs = ("Requests",)
@@ -223,16 +223,17 @@ class RequestsFailing(NodeRule):
     )
     closes_after_ms = 10_000
     opens_when = (
-        "At least `percent` of the requests of a node fail, or of its writes, or of its reads, in each report with a"
-        ' request, for `after_s`. The answer "not leader" is a failure only while a shard of the node takes no writes.'
+        "For `after_s`, at least `percent` of the requests to a node fail, in each report that has a request. It is"
+        ' enough if the writes alone, or the reads alone, reach this share. The answer "not leader" is a failure only'
+        " while a shard of the node takes no writes."
     )
     closes_when = (
-        f"Fewer fail for {duration_text(closes_after_ms)}; or there is no request for"
-        f" {duration_text(_LAPSES_AFTER_MS)}; or the node disconnects, restarts, leaves or dies."
+        f"Less than `percent` fail for {duration_text(closes_after_ms)}; or there is no request for"
+        f" {duration_text(_LAPSES_AFTER_MS)}."
     )
     limitations = (
-        "Only watched nodes report requests. NoriKV counts those over gRPC, when it has answered them; not those over"
-        " HTTP. `writes-failing` also finds writes that hang."
+        "Only watched nodes report requests, and only those over gRPC. This rule counts a request when the node has"
+        " answered it. `writes-failing` also finds writes that hang."
     )
     kinds = ("Requests",)
     inputs = ("Requests",)

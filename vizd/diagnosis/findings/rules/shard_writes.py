@@ -21,7 +21,10 @@ _NO_LEADER_TEXTS = {
 _OUT_OF_USE_REASONS = ("left", "not-open", "unreported")
 """The values of ``writes_reason`` with which nothing shows that a shard is still in use. ``partly-open`` is not among
 them: such a shard is in use on some node, and still has no leader."""
-_CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forgotten, or have not opened it again."
+_CLOSES_WHEN = (
+    "The shard takes writes again. Or it is no longer in use: its nodes have left, are forgotten, or have not opened it"
+    " again."
+)
 
 
 class _ShardRule(Rule):
@@ -132,8 +135,8 @@ class ShardWithoutLeader(_ShardRule):
         event_types="raft",
     )
     opens_when = (
-        "A shard has had no leader for `after_s`. The time is 7 s if its leader has restarted, and 15 s if it never"
-        " had one."
+        "A shard has had no leader for `after_s`. The wait is at least 7 s if its leader has restarted, and at least"
+        " 15 s if it never had one."
     )
     closes_when = _CLOSES_WHEN
     limitations = (
@@ -174,10 +177,12 @@ class ShardAtRisk(Rule):
         action="Check whether clients can write to {shard}, and the hosts and disks of [its|their] replicas.",
         check="Look at the logs of the replicas of {shard} around {since}.",
     )
-    opens_when = "A shard is `at_risk` for `after_s`."
-    closes_when = "It takes writes again; or it is neither at risk nor known to take no writes."
+    opens_when = "A shard is [at risk](verdicts.md#shards-at-risk) for `after_s`."
+    closes_when = (
+        "The shard is no longer at risk. But the finding stays open while the shard is known to take no writes."
+    )
     limitations = (
-        "The shard may take writes. If the daemon alone is cut off from the nodes, it can't tell this from a failure of"
+        "The shard may in fact take writes. A daemon that is cut off from the nodes can't tell this from a failure of"
         " all of them."
     )
     inputs = ("Raft", "Lsm.WritePressureUpdate", "Wal.Fsync", "Watch.Leads", "Watch.Follows")

@@ -47,10 +47,13 @@ class WritesOverdue(Rule):
         action="On {node}, check the free disk space, and the log for errors.",
         check="Look for errors of {shard} in the [log|logs] of {node} around {since}.",
     )
-    opens_when = "A write to an engine has not ended after 5 s, and the engine has not recovered `after_s` later."
+    opens_when = (
+        "A write to an engine is overdue: it has not ended after 5 s. The finding opens `after_s` later, unless the"
+        " engine has recovered."
+    )
     closes_when = (
-        f"It recovers: a write ends, and none becomes overdue for {duration_text(_CLEAR_MS)}. Or the node restarts,"
-        " leaves or dies, or is no replica any more."
+        f"The engine recovers: a write ends, and none becomes overdue for {duration_text(_CLEAR_MS)}. Or the node"
+        " restarts, leaves or dies, or is no longer a replica of the shard."
     )
     limitations = "The node has to send the [counters of its engines](../howto/connecting-a-node.md)."
     kinds = (_OVERDUE, "Lsm.Operations")
@@ -152,10 +155,10 @@ class WriteErrors(_RepeatedFailureRule):
     )
     within_ms = ERROR_MEMORY_MS
     opens_when = (
-        f"Writes to a node have ended with an error, or were overdue, {_TIMES} times, from"
-        f" {duration_text(_APART_MS)} to {duration_text(within_ms)} apart."
+        f"On {_TIMES} occasions, writes to a node have ended with an error or were overdue. Each occasion is"
+        f" {duration_text(_APART_MS)} to {duration_text(within_ms)} after the previous one."
     )
-    closes_when = f"None does for {duration_text(within_ms)}; or the node disconnects, restarts, leaves or dies."
+    closes_when = f"No write ends with an error or is overdue for {duration_text(within_ms)}."
     limitations = "Failures do not count while a shard of the node elects a leader, is at risk or takes no writes."
     kinds = ("Requests", _OVERDUE)
     inputs = ("Requests", "Lsm.Operations")
@@ -183,13 +186,11 @@ class WritesUnanswered(_RepeatedFailureRule):
     )
     within_ms = 60_000
     opens_when = (
-        f"Writes to a node that leads shards got no outcome {_TIMES} times, from {duration_text(_APART_MS)} to"
-        f" {duration_text(within_ms)} apart, and none has succeeded there since."
+        f"On {_TIMES} occasions, writes to a node that leads shards got no outcome, and no write has succeeded there"
+        f" since the first. Each occasion is {duration_text(_APART_MS)} to {duration_text(within_ms)} after the"
+        " previous one."
     )
-    closes_when = (
-        f"A write succeeds there; or none is unanswered for {duration_text(within_ms)}; or the node disconnects,"
-        " restarts, leaves or dies."
-    )
+    closes_when = f"A write succeeds on the node; or no write is unanswered for {duration_text(within_ms)}."
     limitations = "NoriKV counts no outcome for [some harmless writes](watching.md#failing-writes) either."
     kinds = ("Requests",)
     inputs = kinds

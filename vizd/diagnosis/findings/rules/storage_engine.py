@@ -51,18 +51,21 @@ class StallWithoutCompaction(NodeRule):
         event_types="lsm,compaction",
     )
     opens_when = (
-        "Writes of an engine stall for `after_s`, and no compaction runs although level 0 has 1.1 times its threshold"
-        f" of files. With fewer, it opens when no flush was reported for {duration_text(_FLUSH_LASTS_MS)}."
-        " A start after one that has not finished does not count, nor does a compaction that another has overtaken."
+        "The writes of an engine stall for `after_s`, and nothing runs that would end the stall. If level 0 has at"
+        " least 1.1 times as many files as its threshold, the engine needs a compaction. Otherwise it needs a flush,"
+        f" which counts as running for {duration_text(_FLUSH_LASTS_MS)} after its start or end. If the previous flush"
+        " or compaction has not finished, a new start is only a retry, and does not count as running. A compaction"
+        " also stops counting when the engine starts another one, because NoriKV runs them one at a time."
+        " In both cases, a compaction counts again when it reports progress."
     )
     closes_when = (
-        "The missing compaction starts; or the missing flush has started at the next stall; or no stall is reported for"
-        f" {duration_text(STALL_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
+        "The compaction that the engine needs starts; or the flush that it needs is running when it reports its next"
+        f" stall; or no stall is reported for {duration_text(STALL_LASTS_MS)}."
     )
     limitations = (
-        "A running compaction is not known if it began before the log and reports no progress. A compaction counts as"
-        f" not running if nothing was reported about it for {duration_text(_COMPACTION_LASTS_MS)}. The cause of a stall"
-        " is not known if level 0 has few files."
+        "The daemon misses a running compaction that began before the start of its log and reports no progress. A"
+        f" compaction counts as not running if nothing was reported about it for {duration_text(_COMPACTION_LASTS_MS)}."
+        " The cause of a stall is not known if level 0 has few files."
     )
     kinds = ("Lsm.L0Stall",)
     inputs = ("Lsm.L0Stall", "Lsm.FlushTriggered", "Lsm.FlushStart", "Lsm.FlushComplete", "Lsm.WritePressureUpdate")
@@ -160,8 +163,8 @@ class WritePressure(NodeRule):
     )
     opens_when = "An engine reports high write pressure for `after_s`, and its writes stall during this time."
     closes_when = (
-        "The reported pressure is not high; or no stall, or no write pressure, is reported for"
-        f" {duration_text(_PRESSURE_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
+        "The reported pressure is no longer high; or the engine reports no stall, or no write pressure, for"
+        f" {duration_text(_PRESSURE_LASTS_MS)}."
     )
     limitations = "Changes between two readings are not known."
     kinds = ("Lsm.WritePressureUpdate", "Lsm.L0Stall")

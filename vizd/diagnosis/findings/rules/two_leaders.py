@@ -67,9 +67,9 @@ class TwoLeaders(Rule):
     opens_when = "Two different leaders were elected in the same term of a shard."
     closes_when = f"A leader is elected in a later term, or {duration_text(_LAPSES_AFTER_MS)} have passed."
     limitations = (
-        "No finding opens if the second election is only restated, or if the cluster may have been reset. A reset is"
-        " possible if the nodes that reported the first election have restarted, or if they are away and a newer"
-        " process reports the second."
+        "No finding opens if the second election is only restated. None opens either if the cluster may have been"
+        " reset, because its terms then repeat. A reset is possible if the nodes that reported the first election have"
+        " restarted, or if they are away and a newer process reports the second."
     )
     kinds = ("Raft.LeaderElected",)
     inputs = ("Raft.LeaderElected",)

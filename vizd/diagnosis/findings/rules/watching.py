@@ -66,10 +66,13 @@ class WatchFailing(Rule):
         event_types="watch",
     )
     opens_when = "An address of `--watch` has not answered as a NoriKV node does, for `after_s`."
-    closes_when = f"It answers; or its watcher has not reported it for {duration_text(TROUBLE_LAPSES_MS)}."
+    closes_when = (
+        f"The address answers; or its watcher has not reported the problem for {duration_text(TROUBLE_LAPSES_MS)}."
+    )
     limitations = (
-        "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. Afterwards,"
-        " or if another node lists the address, the verdict about the node says that it does not answer."
+        "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. If the node"
+        " has answered before, or another node lists its address, a missing answer changes the node's verdict instead"
+        " of opening this finding."
     )
     kinds = ("Watch.Trouble", "Watch.TroubleOver")
     inputs = ("Hello", "Watch")
