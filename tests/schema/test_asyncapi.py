@@ -5,10 +5,12 @@ validated with that schema by hand.
 """
 
 import json
+import re
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.schemas import Described, references
+from vizd.events.selection import TYPES_ITEMS
 from vizd.stream.requests import ClientMessage, parse_message
 from vizd.web.routes import asyncapi
 
@@ -32,6 +34,15 @@ class AsyncApiTests(SynchronousTestCase):
         fields = self.document["components"]["schemas"]["HistoryMessage"]["properties"]
         for name in ("from_ms", "to_ms"):
             self.assertEqual(fields[name]["anyOf"], [{"type": "integer"}, {"type": "number", "format": "double"}])
+
+    def test_the_items_of_a_list_parameter_are_described_in_words(self) -> None:
+        parameters = self.document["channels"]["events"]["bindings"]["ws"]["query"]["properties"]
+        for name, parameter in parameters.items():
+            self.assertNotIn("{", parameter["description"], name)
+        for name in ("nodes", "shards"):
+            self.assertIn("integers from 0 to 4294967295, separated by commas", parameters[name]["description"])
+        _, _, names = parameters["types"]["description"].partition("separated by commas: ")
+        self.assertEqual(re.findall("`(.+?)`", names), [name for name in TYPES_ITEMS if not name.startswith("-")])
 
     def test_all_references_can_be_resolved(self) -> None:
         for reference in references(self.document):

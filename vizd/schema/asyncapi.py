@@ -4,12 +4,12 @@ It has a schema and an example of each message, and the parameters of the openin
 name of a message is the value of its field ``type``.
 """
 
-import json
 from typing import Any
 
 import msgspec
 
 from vizd import __version__
+from vizd.events.selection import KIND_EXCLUSION
 from vizd.messages.fields import message_fields
 from vizd.schema.examples import CLIENT_EXAMPLES, SERVER_EXAMPLES
 from vizd.schema.messages import SERVER_MESSAGES, client_schemas, schema_of, summary_of
@@ -129,6 +129,14 @@ def _server_example(name: str) -> dict[str, Any]:
 def _parameter_schema(parameter: Parameter[Any]) -> Schema:
     # AsyncAPI has no style for lists in a query, so they are described as strings.
     if parameter.is_list:
-        item_schema = json.dumps(parameter.schema["items"])
-        return with_description(STRING, f"{parameter.description}; separated by commas, each one of {item_schema}")
+        return with_description(STRING, f"{parameter.description}. {_describe_list(parameter.schema['items'])}")
     return with_description(parameter.schema, parameter.description)
+
+
+def _describe_list(item: Schema) -> str:
+    """Return a sentence about the format of a list, from the schema of its items: an integer or an enum."""
+    if item["type"] == "integer":
+        return f"A list of integers from {item['minimum']} to {item['maximum']}, separated by commas."
+    # The parameter's own description explains the exclusions, which would repeat each name.
+    names = ", ".join(f"`{name}`" for name in item["enum"] if not name.startswith(KIND_EXCLUSION))
+    return f"A list of any of these names, separated by commas: {names}."

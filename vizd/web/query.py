@@ -198,7 +198,7 @@ SHARDS = _ids("shards", "only events of these shards, and events without a shard
 _FILTER_TYPES = Parameter(
     "types",
     array(string_enum(TYPES_ITEMS)),
-    "only events of these types or kinds, in any case; a leading `-` leaves them out",
+    "only events of these types or kinds, in upper or lower case; a leading `-` leaves them out",
     split_list,
 )
 _FILTER_NODES = Parameter("nodes", NODES.schema, f"{NODES.description}; `not:3` leaves out node 3", split_list)
