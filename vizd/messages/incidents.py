@@ -98,10 +98,20 @@ class Impact(TypedDict):
     unknown_ms: NotRequired[Annotated[int, ALWAYS, "for how long at least one shard was at risk"]]
     has_failed_writes: NotRequired[Annotated[bool, ALWAYS, "nodes counted writes that failed or were overdue"]]
     may_have_failed_writes: NotRequired[
-        Annotated[bool, ALWAYS, "the same, or a disk had errors, or writes had no outcome; others may have worked"]
+        Annotated[
+            bool,
+            ALWAYS,
+            "some writes may have failed: nodes counted failed or overdue writes, a disk had errors, or writes had no"
+            " outcome. Other writes may have succeeded",
+        ]
     ]
     stops: NotRequired[
-        Annotated[int, ALWAYS, "how often at least this happened; the two times are sums; 0 if not recorded"]
+        Annotated[
+            int,
+            ALWAYS,
+            "shards stopped taking writes, or came to be at risk, at least this many times. `no_writes_ms` and"
+            " `unknown_ms` are totals over all these times. 0 if that never happened, or was not recorded",
+        ]
     ]
 
 
@@ -170,8 +180,8 @@ class _ShardCounts(TypedDict):
 
     total: Annotated[int, "all shards"]
     led: Annotated[int, "those that have a leader"]
-    with_writes: Annotated[int, "those whose `writes` is `yes`; missing with older daemons"]
-    without_writes: Annotated[int, "those whose `writes` is `no`; missing with older daemons"]
+    with_writes: Annotated[int, "those whose `writes` is `yes`"]
+    without_writes: Annotated[int, "those whose `writes` is `no`"]
     at_risk: NotRequired[Annotated[int, "those that are `at_risk`; missing if there are none"]]
     unopened: NotRequired[Annotated[int, "those that are `not-open` or `partly-open`; missing if there are none"]]
     pausing: NotRequired[

@@ -167,8 +167,18 @@ STATS = (
         "the limit up to which `retention_ms` grows: `minutes` or `bytes`",
         lambda daemon: "bytes" if daemon.log.is_trimmed_by_size else "minutes",
     ),
-    Statistic("oldest_event_ms", nullable(MS), "start of the log", lambda daemon: daemon.log.oldest_event_ms),
-    Statistic("newest_event_ms", nullable(MS), "end of the log", lambda daemon: daemon.log.newest_event_ms),
+    Statistic(
+        "oldest_event_ms",
+        nullable(MS),
+        "the start of the oldest window that has events; `null` if the log has no events",
+        lambda daemon: daemon.log.oldest_event_ms,
+    ),
+    Statistic(
+        "newest_event_ms",
+        nullable(MS),
+        "the end of the newest window that has events; `null` if the log has no events",
+        lambda daemon: daemon.log.newest_event_ms,
+    ),
     Statistic("connected_clients", COUNT, "number of WebSocket clients", lambda daemon: len(daemon.clients)),
     Statistic(
         "clients", array(ref("StatsClient")), "the WebSocket clients", lambda daemon: daemon.clients.stats_fields()
@@ -206,7 +216,9 @@ STATS = (
     Statistic(
         "archive",
         nullable(fields_schema(_ARCHIVE_FIELDS)),
-        "the [archive](archive.md); `null` if there is none",
+        "`null` without an archive. Otherwise `incidents` is the number of archived incidents, and `bytes` the size of"
+        " their files. `errors` counts the failures to write, read or delete a file, and `last_error` is the message of"
+        " the last failure, or `null`",
         _read_archive,
     ),
     Statistic("tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.tick_late_s * 1000))),

@@ -42,7 +42,10 @@ _END_OF_TIME_MS = 2**64
 """The end of a range without ``to``. It is later than any time that a request can name."""
 
 _AFTER = number("after", "the `change` of an earlier answer: return only later changes, and ignore the range")
-_AROUND = replace(instant("around"), description="with `from`: of many changes of shards, only those near this time")
+_AROUND = replace(
+    instant("around"),
+    description="with `from`: if shards have changed very often, only their changes near this time and the newest ones",
+)
 _OMITTED = object_with(
     {
         "index": with_description(COUNT, "the number of items of `statuses` before the omission"),
