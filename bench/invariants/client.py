@@ -4,7 +4,6 @@ This module has the actions. ``kinds`` combines them to behaviours.
 """
 
 import asyncio
-import base64
 import contextlib
 import time
 from dataclasses import dataclass
@@ -16,11 +15,10 @@ import msgspec
 
 from bench.harness.filters import Asked
 from bench.invariants.events import Forms
+from bench.invariants.log import read_position
 from bench.invariants.received import record_of
 from bench.invariants.transcript import Note, Transcript
 from bench.invariants.wire import READ_BYTES, Closed, Wire
-from vizd.eventlog.interfaces import EPOCH_BYTES
-from vizd.stream.position import parse_position
 
 __all__ = ["Client", "Plan"]
 
@@ -71,8 +69,7 @@ def _now_us() -> int:
 
 def _end_ms(position: str) -> int:
     """Return the end of the window before a position. It only decides when a client stops; no check relies on it."""
-    epoch = base64.urlsafe_b64decode(position)[:EPOCH_BYTES]
-    return parse_position(epoch, position).position.end_ms or 0
+    return read_position(position).end_ms or 0
 
 
 def _axes(asked: Asked) -> dict[str, Any]:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from bench.invariants.budgets import BUDGET_VALIDATORS
 from bench.invariants.gaps import gaps_are_true, reasons_are_where_they_may_be
 from bench.invariants.histories import histories_are_the_log
+from bench.invariants.log import place_of
 from bench.invariants.transcript import Batch
 from bench.invariants.walk import Step, Walk
 
@@ -79,7 +80,7 @@ def complete_or_declared_incomplete(walk: Walk) -> Iterator[str]:
             if missing > 0:
                 yield f"{_at(step)}: {missing} events before the gap were not delivered"
         elif (fields := step.note("position")) is not None:
-            place = walk.log.place_of(fields.get("position"))
+            place = place_of(fields.get("position"))
             if place is not None and under.first_at(place.first) > due:
                 yield f"{_at(step)}: {under.first_at(place.first) - due} events before it were not delivered"
         elif step.note("finished") is not None and due < len(under):
@@ -109,6 +110,10 @@ def resumable(walk: Walk) -> Iterator[str]:
                 yield f"the client resumed at {asked}, but connected.position is {given}"
             if asked is None and given is None:
                 yield f"connected has no position: {fields}"
+            if asked is None and (place := place_of(given)) is not None:
+                head = walk.log.behind_end(fields.get("newest_timestamp_ms"))
+                if not head.first <= place.first <= head.last:
+                    yield f"connected.position is after {place.first} events, and not at the newest one: {fields}"
         elif is_first and (step.batch is not None or step.gap is not None or step.note("position") is not None):
             is_first = False
             gap = step.gap
@@ -167,8 +172,14 @@ def positions_name_one_place(walk: Walk) -> Iterator[str]:
             yield f"{_at(step)}: the position {said} was sent before"
         seen.add(said)
         latest = said
-        place = walk.log.place_of(said)
-        if batch is not None and step.located is not None and place is not None and step.located.behind:
+        place = place_of(said)
+        if place is None:
+            continue
+        if place.first > len(walk.log):
+            yield f"{_at(step)}: its position is after the end of the log"
+        elif step.note("position") is not None and place.first < step.due.first:
+            yield f"{_at(step)}: it is after {place.first} events of the log, but {step.due.first} were reached"
+        elif batch is not None and step.located is not None and step.located.behind:
             behind = step.under.index(step.located.behind - 1) + 1
             upto = step.under.index(step.located.behind)
             if not behind <= place.first <= upto:

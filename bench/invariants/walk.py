@@ -14,7 +14,7 @@ from typing import Any
 
 from bench.harness.filters import Asked
 from bench.invariants.events import node_of, seq_of, slot_of
-from bench.invariants.log import Everything, Log, Place
+from bench.invariants.log import Everything, Log, Place, place_of
 from bench.invariants.transcript import ID_BYTES, Batch, Note, Record, ids_of
 
 __all__ = ["Located", "Step", "Walk", "asked_of"]
@@ -153,13 +153,13 @@ class Walk:
     def _noted(self, note: Note) -> None:
         match note.word:
             case "connected" if not self._resumed:
-                place = self.log.place_of(note.fields.get("position"))
+                place = place_of(note.fields.get("position"))
                 if place is None:
                     place = self.log.behind_end(note.fields.get("newest_timestamp_ms"))
                     place = Place(place.first, len(self.log)) if not place.is_exact else place
                 self.stands = place
             case "position":
-                place = self.log.place_of(note.fields.get("position"))
+                place = place_of(note.fields.get("position"))
                 if place is not None:
                     self.stands = place
             case "filter":
@@ -184,7 +184,7 @@ class Walk:
 
     def _is_complete(self, batch: Batch, found: Located) -> bool:
         """Return whether the batch has all events of the current filter, from the client's place to its position."""
-        place = self.log.place_of(batch.position)
+        place = place_of(batch.position)
         reaches_position = place is None or place.first <= self.under.index(found.behind)
         return not found.stray and found.first <= self.under.first_at(self.stands.last) and reaches_position
 
@@ -229,14 +229,14 @@ class Walk:
     def _delivered(self, batch: Batch, located: Located) -> None:
         behind = max(self.stands.first, self.under.index(located.behind - 1) + 1 if located.behind else 0)
         upto = self.under.index(self.under.first_at(behind))
-        place = self.log.place_of(batch.position)
+        place = place_of(batch.position)
         # The position can be later, because the daemon has examined further windows without a matching event.
         self.stands = place if place is not None and behind <= place.first <= upto else Place(behind, behind)
 
     # Gaps.
 
     def _declared(self, step: Step, gap: dict[str, Any]) -> None:
-        behind = self.log.place_of(gap.get("position"))
+        behind = place_of(gap.get("position"))
         if gap.get("events") is None:
             behind = behind or self.log.behind_end(gap["to_ms"])
             self.stands = behind if behind.is_exact else Place(behind.first, len(self.log))

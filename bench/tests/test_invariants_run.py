@@ -11,7 +11,7 @@ from bench.invariants.http_history import History, Window, history_is_the_log
 from bench.invariants.kinds import KINDS, budget_plans, plans
 from bench.invariants.log import Log
 from bench.invariants.run import MIB, Options, Ran, Sample
-from bench.tests.transcripts import FORMS, WINDOWS, batches, changed, gap, log, opened, windows
+from bench.tests.transcripts import FORMS, WINDOWS, batches, changed, gap, log, opened, position, windows
 
 OPTIONS = Options(
     seconds=600, clients=2, rate=10, nodes=2, seed=1, buffer_mb=16, retention_s=0, max_events_per_s=5
@@ -148,6 +148,12 @@ class ReferenceTests(SynchronousTestCase):
     def test_a_complete_reference_has_no_faults(self) -> None:
         made = windows()
         self.assertEqual(Log([*opened(), *batches(made, 0, WINDOWS)], FORMS).faults, [])
+
+    def test_a_position_with_another_number_of_events_than_the_reference_has_counted_is_detected(self) -> None:
+        whole = [*opened(), *batches(windows(), 0, WINDOWS)]
+        spoiled = changed(whole, 3, lambda each: [replace(each, position=position(5))])
+        [fault] = Log(spoiled, FORMS).faults
+        self.assertIn("does not name the place of its batch, after 96 events", fault)
 
     def test_an_incomplete_reference_is_detected(self) -> None:
         made = windows()
