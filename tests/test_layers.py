@@ -59,7 +59,7 @@ ALLOWED_PACKAGES = {
     "monitoring": ("diagnosis.archive", "events", "messages", "eventlog", "state", "diagnosis.verdicts",
                    "diagnosis.findings", "diagnosis.incidents", "stream", "schema", "ingest", "web", "config",
                    "coalescer", "staleness", "folds", "util"),
-    "client": ("wire", "messages", "events", "util.text_file"),
+    "client": ("wire", "messages", "events", "access.certificates", "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
     "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.set_aside", "util.suspend"),

@@ -61,6 +61,28 @@ class CredentialsTests(ServerTests):
         )
         self.assertTrue(publisher.flush(PATIENCE_S))
 
+    def assert_delivers_with(self, cert: Path, key: Path) -> None:
+        credentials = tls_credentials(self.authority.path, cert, key)
+        publisher = self.publisher(token="first-one", credentials=credentials, tls_name="vizd.example")
+        self.assertTrue(publisher.close(PATIENCE_S), publisher.stats.last_error)
+
+    def test_a_certificate_and_a_key_may_be_in_utf_16_or_have_a_byte_order_mark(self) -> None:
+        for encoding in ("utf-16", "utf-16-be", "utf-8-sig"):
+            files = self.nodes.signed("one")
+            for file in files:
+                file.write_text(file.read_text(), encoding=encoding, newline="\r\n")
+            self.assert_delivers_with(*files)
+
+    def test_a_certificate_and_its_key_may_be_in_one_file(self) -> None:
+        cert, key = self.nodes.signed("one")
+        cert.write_bytes(key.read_bytes() + cert.read_bytes())
+        self.assert_delivers_with(cert, cert)
+
+    def test_a_certificate_may_have_the_form_with_trust_settings(self) -> None:
+        cert, key = self.nodes.signed("one")
+        cert.write_text(cert.read_text().replace(" CERTIFICATE", " TRUSTED CERTIFICATE", 2))
+        self.assert_delivers_with(cert, key)
+
     def assert_last_error(self, error: str, publisher: Publisher) -> None:
         # If the refusal arrives before the Hello is sent, the gRPC client reports INTERNAL. The next attempt is refused
         # with the expected status.
@@ -101,6 +123,12 @@ class CredentialsTests(ServerTests):
         said = self.error_of(self.authority.path, cert, key)
         self.assertIn(str(cert), said)
         self.assertIn(str(key), said)
+
+    def test_the_wrong_key_is_also_recognised_in_utf_16(self) -> None:
+        cert, _ = self.nodes.signed("one")
+        _, key = self.nodes.signed("one")
+        key.write_text(key.read_text(), encoding="utf-16")
+        self.assertIn(f"{key.name}: it is not the key of", self.error_of(self.authority.path, cert, key))
 
     def test_a_key_with_a_passphrase_is_rejected_without_a_prompt(self) -> None:
         cert, key = self.nodes.signed("one")

@@ -123,7 +123,7 @@ def check_key_matches(certificates: Path, key: Path) -> None:
     if _public_key_bytes(certified_key) != _public_key_bytes(given_key):
         raise ValueError(
             f"it is not the key of the first certificate in {str(certificates)!r};"
-            " use its key, and put the daemon's certificate before those of the CAs"
+            " use its key, and put the certificates of the CAs last"
         )
 
 
