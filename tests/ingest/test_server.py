@@ -185,6 +185,19 @@ class Reflection(ServerTests):
             ["Publish", "ListConnectedNodes", "ForgetNode", "DescribeNode", "BeginSilence", "EndSilences"],
         )
 
+    def test_the_proto_file_can_be_requested_by_the_name_of_a_method(self) -> None:
+        for service, method in ((SERVICE, "Publish"), ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo")):
+            expected = self.ask(file_containing_symbol=service).file_descriptor_response
+            answer = self.ask(file_containing_symbol=f"{service}.{method}")
+            self.assertEqual(answer.WhichOneof("message_response"), "file_descriptor_response")
+            self.assertEqual(answer.file_descriptor_response, expected)
+
+    def test_an_unknown_symbol_or_file_is_not_found(self) -> None:
+        not_found, _ = grpc.StatusCode.NOT_FOUND.value
+        for name in (f"{SERVICE}.Subscribe", f"{SERVICE}.", "Publish", "no.Service.Publish", ".", ""):
+            self.assertEqual(self.ask(file_containing_symbol=name).error_response.error_code, not_found, name)
+            self.assertEqual(self.ask(file_by_filename=name).error_response.error_code, not_found, name)
+
 
 class Stopping(ServerTests):
     def stop(self, grace_s: float = 5.0) -> None:
