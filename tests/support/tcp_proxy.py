@@ -73,12 +73,14 @@ class Proxy:
     :ivar first_lines: the first line that each connection has sent.
     """
 
-    def __init__(self, target: int, *, refused: str = "", connect_s: float = 0) -> None:
+    def __init__(self, target: int, *, refused: str = "", connect_s: float = 0, source: str | None = None) -> None:
         """
         :param target: a port of this machine.
         :param refused: a connection whose first line contains this text is closed.
         :param connect_s: an additional delay of the first data of each connection, as a handshake causes it.
+        :param source: the loopback address from which it connects to the target.
         """
+        self._source = (source, 0) if source else None
         self.first_lines: list[str] = []
         self._refused, self._connect_s = refused, connect_s
         self._released = asyncio.Event()
@@ -202,7 +204,9 @@ class Proxy:
         try:
             with contextlib.suppress(OSError):
                 await self._released.wait()
-                far_reader, far = await asyncio.open_connection("127.0.0.1", self._target, limit=PIECE_BYTES)
+                far_reader, far = await asyncio.open_connection(
+                    "127.0.0.1", self._target, limit=PIECE_BYTES, local_addr=self._source
+                )
                 writers.append(far)
                 self._writers.add(far)
                 relays = [

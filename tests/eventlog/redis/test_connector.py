@@ -11,6 +11,7 @@ from twisted.logger import capturedLogs, formatEvent
 from tests.support.certificates import Authority
 from tests.support.eventlog.redis import Logs, reactor
 from tests.support.host_names import install_hosts
+from tests.support.tcp_proxy import Proxy
 from vizd.access.client_certificate import ClientCertificate
 from vizd.eventlog.redis.connection import RedisError, refusal_text
 from vizd.eventlog.redis.connector import Connector
@@ -97,6 +98,40 @@ class ServerTests(Logs):
                 await connection.close()
         [line] = map(formatEvent, events)
         self.assertRegex(line, "maxmemory-policy allkeys-lru .* set it to noeviction")
+
+    async def test_the_reason_of_a_server_with_too_many_clients_is_reported_with_its_address(self) -> None:
+        for password in ("", "right"):
+            address = parse_address(self.redis(password=password).url)
+            connector = Connector(address, None, reactor)
+            only_client = await connector.connect()
+            await only_client.call("CONFIG", "SET", "maxclients", 1)
+            with self.assertRaises(RedisError) as raised:
+                await connector.connect()
+            with self.assertRaisesRegex(RedisError, "max number of clients reached"):
+                await connector.connect_to_sentinel()
+            await only_client.close()
+            self.assertRegex(str(raised.exception), f"^{address} has closed .* max number of clients reached$")
+
+    async def test_the_reason_of_protected_mode_is_reported_without_the_ways_to_switch_it_off(self) -> None:
+        server = self.redis("--protected-mode", "yes")
+        # For Redis, only 127.0.0.1 is local.
+        forwarder = Proxy(server.port, source="127.0.0.2")
+        self.addCleanup(forwarder.close)
+        error = await self.connect_error(f"redis://127.0.0.1:{forwarder.port}")
+        self.assertRegex(error, f"127.0.0.1:{forwarder.port}.* DENIED Redis is running in protected mode")
+        self.assertNotIn("CONFIG SET", error)
+        self.assertLess(len(error), 300)
+
+    async def test_an_error_after_the_login_is_not_given_as_the_reason_of_a_lost_connection(self) -> None:
+        server = self.redis()
+        connection = await Connector(parse_address(server.url), None, reactor).connect()
+        with self.assertRaisesRegex(RedisError, "unknown command"):
+            await connection.call("NO-SUCH-COMMAND")
+        server.kill()
+        with self.assertRaisesRegex(RedisError, "^the connection to Redis is lost$"):
+            await connection.call("PING")
+        await deferLater(reactor, 0)
+        await connection.close()
 
     async def test_errors_contain_neither_the_user_nor_the_password(self) -> None:
         server = self.redis("--rename-command", "AUTH", "")

@@ -4,6 +4,7 @@ A wait for an answer ends if Redis is silent, and each error becomes a ``RedisEr
 """
 
 import re
+import textwrap
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
@@ -27,6 +28,9 @@ CONNECT_TIMEOUT_S = 5.0
 SILENCE_TIMEOUT_S = 5.0
 """A connection is closed if a command waits, and no data arrives for this long. A whole answer may take longer: a large
 keyframe on a slow link does."""
+MAX_REASON_CHARACTERS = 200
+"""The limit for the reason why Redis refuses a connection. In protected mode, its first two sentences fit. The other
+900 characters mostly explain how to switch off the protection."""
 _ADVICE = {
     "OOM ": "the memory of Redis is full: increase its maxmemory",
     "READONLY ": "--redis-url leads to a read-only replica: use the address of the primary",
@@ -137,6 +141,8 @@ class RedisConnection:
         self._protocol = protocol
         self.address = address
         self.is_from_sentinel = False
+        self._answer_count = 0
+        self._last_error_answer: str | None = None
 
     def allow_silence(self, timeout_s: float) -> None:
         """Replace ``SILENCE_TIMEOUT_S`` for later commands. Redis is silent until it has received a whole command."""
@@ -163,15 +169,23 @@ class RedisConnection:
     async def _answer(self, send: Callable[[], Awaitable[Any]]) -> Any:
         """Call ``send``, wait for the answer, and translate the errors of both."""
         try:
-            return await send()
+            answer = await send()
         except txredisapi.ResponseError as why:
+            self._answer_count += 1
+            self._last_error_answer = str(why)
             raise RedisRefusal(refusal_text(str(why))) from None
         except txredisapi.RedisError:
             raise RedisError(self._loss_text()) from None
+        self._answer_count += 1
+        return answer
 
     def _loss_text(self) -> str:
         if self._protocol.has_timed_out:
             return f"Redis has not answered for {self._protocol.silence_timeout_s:g} s"
+        # Redis refuses a connection with a single error, which looks like the answer to the first command.
+        if self._answer_count == 1 and self._last_error_answer is not None:
+            reason = textwrap.shorten(self._last_error_answer, MAX_REASON_CHARACTERS)
+            return f"{self.address} has closed the connection: {refusal_text(reason)}"
         text = "the connection to Redis is lost"
         if not self.address.is_tls or self._protocol.has_answered:
             return text
