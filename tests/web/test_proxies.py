@@ -80,6 +80,7 @@ class ExampleTests(SynchronousTestCase):
         )
         self.addCleanup(proxy.close)
         self.check_proxy(*proxy.ports)
+        self.check_long_filter(proxy.ports[0])
 
     def test_haproxy_forwards_browsers_and_nodes(self) -> None:
         both = self.authority.path.with_name("both.pem")
@@ -91,6 +92,14 @@ class ExampleTests(SynchronousTestCase):
         )
         self.addCleanup(proxy.close)
         self.check_proxy(*proxy.ports)
+
+    def check_long_filter(self, http_port: int) -> None:
+        shards = ",".join(map(str, range(10_000)))
+        context = threaded_client_context(self.authority.path)
+        with connect(
+            f"wss://localhost:{http_port}/ws/events?shards={shards}", ssl=context, open_timeout=TIMEOUT_S
+        ) as ws:
+            self.assertEqual(hear(ws)["type"], "connected")
 
     def check_proxy(self, http_port: int, grpc_port: int) -> None:
         context = ssl.create_default_context(cafile=str(self.authority.path))
