@@ -281,7 +281,7 @@ class DiskNearlyFull(_SpaceRule):
     )
     opens_when = (
         f"Less than `percent` of the disk is free, or less than `free_mib`; or {_SOON_FULL}. Unless you set `percent`"
-        " yourself, it requires at most 100 GiB."
+        " yourself, this share is capped at 100 GiB."
     )
     closes_when = "As for `disk-running-out`, but the wait is an hour if the disk has only stopped filling."
     thresholds = (

@@ -51,7 +51,7 @@ class FsyncStopped(NodeRule):
     )
     opens_when = (
         "A node that is up has reported no fsync for `after_s`, while other nodes report fsyncs. The daemon has [ruled"
-        " out](verdicts.md#disks) that the node only lacks writes from clients."
+        " out](verdicts.md#disks) that the node is only idle."
     )
     closes_when = (
         "The node reports an fsync, or is no longer up. If it has never reported an fsync, an applied write is enough."

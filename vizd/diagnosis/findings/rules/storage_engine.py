@@ -53,10 +53,10 @@ class StallWithoutCompaction(NodeRule):
     opens_when = (
         "The writes of an engine stall for `after_s`, and nothing runs that would end the stall. If level 0 has at"
         " least 1.1 times as many files as its threshold, the engine needs a compaction. Otherwise it needs a flush,"
-        f" which counts as running for {duration_text(_FLUSH_LASTS_MS)} after its start or end. If the previous flush"
-        " or compaction has not finished, a new start is only a retry, and does not count as running. A compaction"
-        " also stops counting when the engine starts another one, because NoriKV runs them one at a time."
-        " In both cases, a compaction counts again when it reports progress."
+        f" which counts as running for {duration_text(_FLUSH_LASTS_MS)} after its start or end. A retry does not count"
+        " as running. A flush is a retry if the previous flush has not finished, and a compaction if the previous one"
+        " of its level has not. A compaction also stops counting when the engine starts another one, because NoriKV"
+        " runs them one at a time. But any compaction counts as running once it reports further progress."
     )
     closes_when = (
         "The compaction that the engine needs starts; or the flush that it needs is running when it reports its next"
