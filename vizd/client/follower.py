@@ -238,7 +238,8 @@ class Follower(ABC):
     async def history(self, from_ms: int, to_ms: int, *, speed: float | None = None, state: bool = False) -> None:
         """Request past events. They arrive between the live events: batches with ``history``, then a ``HistoryEnd``.
 
-        If the connection is lost, the history ends.
+        If the daemon stops, the ``HistoryEnd`` is ``cancelled``. If the connection is lost, there is none. In both
+        cases, request the rest from the ``window_start`` of the last batch plus 1.
 
         :param from_ms: the start, in milliseconds since the Unix epoch; ``to_ms`` is the end.
         :param speed: a multiple of real time; ``None``: as fast as the client reads.

@@ -129,7 +129,7 @@ class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
     to_ms: Annotated[Ms, "the end of the requested range"]
     batches: Annotated[int, "the number of batches that were sent, without those of the state"]
     events: Annotated[int, "the number of events in these batches"]
-    cancelled: Annotated[bool, "whether the history was cancelled before its end"] = False
+    cancelled: Annotated[bool, "whether the client or a stop of the daemon has ended the history early"] = False
     log_from_ms: Annotated[Ms, "where the log begins: it knows nothing before this time"] = 0
 
 
