@@ -98,24 +98,14 @@ def _rules() -> Rows:
         yield f"**`{rule.name}`** ({', '.join(labels)})", rule.opens_when, rule.closes_when, limits
 
 
-def _waits() -> Rows:
-    """Yield the rules that have the common threshold ``after_s``, grouped by its default."""
-    common = after_s(0)
-    yield f"default of `{common.name}` (range: {common.minimum} to {common.maximum})", "rules"
-    for default in sorted({each.default for rule in RULES for each in rule.thresholds}):
-        names = [f"`{rule.name}`" for rule in RULES if after_s(default) in rule.thresholds]
-        if names:
-            yield default, ", ".join(names)
-
-
 def _thresholds() -> Rows:
-    """Yield the thresholds that ``_waits`` does not have."""
+    """Yield each threshold of each rule. The record of a release takes their names from these rows."""
     yield "rule", "threshold", "default", "range", "meaning"
     for rule in RULES:
         for each in rule.thresholds:
-            if each == after_s(each.default):
-                continue
-            yield f"`{rule.name}`", f"`{each.name}`", each.default, f"{each.minimum} to {each.maximum}", each.meaning
+            is_common_wait = each == after_s(each.default)
+            meaning = "the wait" if is_common_wait else each.meaning
+            yield f"`{rule.name}`", f"`{each.name}`", each.default, f"{each.minimum} to {each.maximum}", meaning
 
 
 def _causes() -> str:
@@ -165,7 +155,6 @@ TABLES: dict[str, Callable[[], str]] = {
     "events": lambda: _as_columns(_events()),
     "event examples": _event_examples,
     "rules": lambda: _as_list(_rules()),
-    "waits": lambda: _as_columns(_waits()),
     "thresholds": lambda: _as_columns(_thresholds()),
     "causes": _causes,
     "metrics": lambda: _as_columns(_metrics()),
