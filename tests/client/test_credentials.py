@@ -1,5 +1,6 @@
 """Tests of the credentials of a publisher, with a server that requires them."""
 
+import ssl
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -82,6 +83,13 @@ class CredentialsTests(ServerTests):
         cert, key = self.nodes.signed("one")
         cert.write_text(cert.read_text().replace(" CERTIFICATE", " TRUSTED CERTIFICATE", 2))
         self.assert_delivers_with(cert, key)
+
+    def test_a_chain_may_have_a_certificate_of_version_2(self) -> None:
+        version_3, version_2 = bytes.fromhex("a003020102"), bytes.fromhex("a003020101")
+        unrelated = ssl.PEM_cert_to_DER_cert(self.authority.path.read_text())
+        cert, key = self.nodes.signed("one")
+        cert.write_text(cert.read_text() + ssl.DER_cert_to_PEM_cert(unrelated.replace(version_3, version_2, 1)))
+        self.assertIsNotNone(tls_credentials(self.authority.path, cert, key))
 
     def assert_last_error(self, error: str, publisher: Publisher) -> None:
         # If the refusal arrives before the Hello is sent, the gRPC client reports INTERNAL. The next attempt is refused

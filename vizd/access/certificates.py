@@ -50,7 +50,7 @@ def read_certificates(path: Path) -> list[x509.Certificate]:
     content = _read_pem(path, _CERTIFICATE_ADVICE)
     try:
         return x509.load_pem_x509_certificates(content)
-    except ValueError:
+    except (ValueError, x509.InvalidVersion):
         raise ValueError(f"it contains no certificate, or a damaged one; {_CERTIFICATE_ADVICE}") from None
 
 
