@@ -15,7 +15,7 @@ const PING_MS = 10_000;
  * @param {string} daemonUrl such as "http://localhost:9090"
  * @param {(event: import("./vizd.js").VizEvent) => void} onEvent
  * @param {object} [options]
- * @param {{ types?: string, nodes?: string, shards?: string }} [options.filter] such as `{ types: "Raft,Swim" }`
+ * @param {{ types?: string, nodes?: string, shards?: string }} [options.filter] such as `{ nodes: "1,2" }`
  * @param {(text: string) => void} [options.onProblem]
  * @param {AbortSignal} [options.signal]
  */
@@ -23,6 +23,14 @@ export async function follow(daemonUrl, onEvent, { filter = {}, onProblem = cons
   // A position covers only the live stream, so the client has to keep track of the history itself.
   let position; // Where the live stream continues.
   let past; // The range of the history that is still missing.
+
+  function deliver(event) {
+    try {
+      if (!signal?.aborted) onEvent(event);
+    } catch (error) {
+      onProblem(`onEvent failed: ${error?.stack ?? error}`); // The other events of the batch must still arrive.
+    }
+  }
 
   function receive(message, { send, end }) {
     switch (message.type) {
@@ -34,7 +42,7 @@ export async function follow(daemonUrl, onEvent, { filter = {}, onProblem = cons
         break;
       case "batch":
         if (message.provisional) break; // These events come again when they are stored.
-        for (const event of message.data.events) onEvent(event);
+        message.data.events.forEach(deliver);
         if (message.history) past.from_ms = message.data.window_start + 1;
         break;
       case "history_end":
@@ -51,11 +59,13 @@ export async function follow(daemonUrl, onEvent, { filter = {}, onProblem = cons
     position = message.position ?? position;
   }
 
+  if (!/^(http|ws)s?:/.test(daemonUrl)) throw new Error(`${daemonUrl} is no URL: use http://HOST:PORT`);
   const url = daemonUrl.replace(/^http/, "ws").replace(/\/?$/, "/ws/events");
   while (!signal?.aborted) {
     // paused: new events wait in the log until the history is complete. max_lag_ms=0: skip none, however late.
-    const query = new URLSearchParams({ json: true, state: false, paused: true, max_lag_ms: 0, ...filter });
-    if (position) query.set("position", position);
+    const query = new URLSearchParams({ json: true, state: false, paused: true, max_lag_ms: 0 });
+    for (const [name, value] of Object.entries({ ...filter, position }))
+      if (value !== undefined) query.set(name, value);
     const reason = await runConnection(`${url}?${query}`, receive, signal);
     if (signal?.aborted) break;
     onProblem(`${daemonUrl}: ${reason}; connecting again`);
@@ -93,7 +103,8 @@ function runConnection(url, receive, signal) {
       receive(JSON.parse(data), { send, end });
     };
     socket.onclose = ({ code }) => end(`closed with code ${code}`);
-    socket.onerror = () => end("the connection failed or was refused"); // In Node.js 22, no "close" follows.
+    // In Node.js 22, no "close" follows this event.
+    socket.onerror = () => end("the connection failed (if the daemon has refused it, its log output says why)");
     signal?.addEventListener("abort", end);
   });
 }
@@ -103,5 +114,9 @@ const [, script, daemonUrl = "http://localhost:9090"] = globalThis.process?.argv
 const fileName = (path) => path?.split(/[\\/]/).at(-1);
 if (script && fileName(script) === fileName(import.meta.filename ?? import.meta.url)) {
   if (!globalThis.WebSocket) throw new Error("no WebSocket: use Node.js 22, or add --experimental-websocket");
+  process.stdout.on("error", (error) => {
+    if (error.code !== "EPIPE") throw error;
+    process.exit(); // The reader has ended, as `head` does.
+  });
   follow(daemonUrl, (event) => console.log(JSON.stringify(event)));
 }

@@ -221,7 +221,7 @@ class GuideTests(JavaScriptCase):
         self.wait_for("stdout", "\n")
         self.assertEqual(self.output("stdout"), "shard 2 has elected node 1\n")
 
-    def test_a_web_page_follows_with_a_filter_until_it_aborts(self) -> None:
+    def test_a_web_page_follows_with_a_filter_and_a_failing_handler_until_it_aborts(self) -> None:
         (self.folder / "index.html").write_text("<!doctype html><title>Dashboard</title>")
         nginx = Nginx(FILE_SERVER, {"FOLDER": str(self.folder)})
         self.addCleanup(nginx.close)
@@ -230,10 +230,15 @@ class GuideTests(JavaScriptCase):
         self.publish([ELECTION, *numbered(0, 2)])
         page.run(
             """
-            Object.assign(window, { events: [], controller: new AbortController() });
-            const options = { filter: { types: "Wal" }, signal: controller.signal };
+            Object.assign(window, { events: [], problems: [], controller: new AbortController() });
+            const filter = { types: "Wal", nodes: undefined };
+            const options = { filter, onProblem: (text) => problems.push(text), signal: controller.signal };
+            function onEvent(event) {
+              events.push(event);
+              if (events.length === 1) throw new Error("a bug of the dashboard");
+            }
             import("/follow.mjs")
-              .then(({ follow }) => follow(arguments[0], (event) => events.push(event), options))
+              .then(({ follow }) => follow(arguments[0], onEvent, options))
               .then(() => (window.hasEnded = true));
             """,
             f"http://127.0.0.1:{self.port}",
@@ -242,6 +247,7 @@ class GuideTests(JavaScriptCase):
         self.publish([ELECTION, *numbered(2, 2)])
         wait_until(lambda: page.run("return events.length") >= 4)
         self.assertEqual(numbers(page.run("return events")), [0, 1, 2, 3])
+        self.assertIn("a bug of the dashboard", page.run("return problems.join()"))
 
         page.run("controller.abort()")
         wait_until(lambda: page.run("return window.hasEnded"))
