@@ -63,9 +63,8 @@ export async function follow(daemonUrl, onEvent, { filter = {}, onProblem = cons
   const url = daemonUrl.replace(/^http/, "ws").replace(/\/?$/, "/ws/events");
   while (!signal?.aborted) {
     // paused: new events wait in the log until the history is complete. max_lag_ms=0: skip none, however late.
-    const query = new URLSearchParams({ json: true, state: false, paused: true, max_lag_ms: 0 });
-    for (const [name, value] of Object.entries({ ...filter, position }))
-      if (value !== undefined) query.set(name, value);
+    const parameters = { json: true, state: false, paused: true, max_lag_ms: 0, ...filter, position };
+    const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== undefined));
     const reason = await runConnection(`${url}?${query}`, receive, signal);
     if (signal?.aborted) break;
     onProblem(`${daemonUrl}: ${reason}; connecting again`);
