@@ -5,16 +5,18 @@ import re
 import shutil
 import socket
 import subprocess
+import time
 from pathlib import Path
+from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS, ROOT
-from tests.support.page.chromium import open_page
+from tests.support.page.chromium import Page, open_page
 from tests.support.ports import reserved_port
 from tests.support.processes.bad_network import numbered, numbers
 from tests.support.processes.child import Child
-from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from tests.support.processes.reverse_proxies import Nginx, replace_all
 from tests.support.programs import installed_file, program
 from tests.support.tcp_proxy import Proxy
@@ -23,7 +25,6 @@ from vizd.wire.vizd_pb2 import VizEvent
 
 GUIDE = (DOCS / "howto/dashboard.md").read_text()
 NODE_MODULES = ROOT / "tests/page/node_modules"
-ELECTION = VizEvent(raft={"shard": 2, "term": 5, "leader_elected": {"node": 1}})
 
 PROXY = """
 server {
@@ -38,7 +39,11 @@ server {
 """
 FILE_SERVER = "server { listen PORT; root FOLDER; types { text/html html; text/javascript mjs; } }"
 USE_OF_MESSAGES = """
+import { follow } from "./follow.mjs";
 import type { ClientMessage, ServerMessage } from "./vizd.js";
+
+export const start = () =>
+  follow("", () => {}, { token: "", onState: (events) => events[0].event.type, onConnection: (is: boolean) => is });
 
 export function answer(message: ServerMessage): ClientMessage {
   if (message.type === "history_end" && !message.cancelled) return { type: "resume", catch_up: true };
@@ -48,6 +53,38 @@ export function answer(message: ServerMessage): ClientMessage {
   return { type: "filter", node: [1] };
 }
 """
+PRINT_CALLS = """
+import { follow } from "./follow.mjs";
+
+const [url, token] = process.argv.slice(2);
+const print = (...values) => console.log(JSON.stringify(values));
+const shardOf = (event) => event.event.data.shard;
+follow(url, (event) => print("event", shardOf(event)), {
+  token,
+  onState(events) {
+    print("state", events.map(shardOf));
+    throw new Error("a bug of the dashboard");
+  },
+  onConnection: (isConnected) => print("connection", isConnected),
+});
+"""
+SMALL_STATE = """
+import functools, vizd.folds
+vizd.folds.Projection = functools.partial(vizd.folds.Projection, max_keys=2)
+"""
+"""A prelude for a daemon that keeps only two keys."""
+ROWS = "return [...document.querySelectorAll('tbody tr')].map((row) => [...row.cells].map((cell) => cell.textContent))"
+
+
+def elected(shard: int, term: int = 1, leader: int = 1) -> VizEvent:
+    return VizEvent(raft={"shard": shard, "term": term, "leader_elected": {"node": leader}})
+
+
+def stepped_down(shard: int, term: int) -> VizEvent:
+    return VizEvent(raft={"shard": shard, "term": term, "step_down": {}})
+
+
+ELECTION = elected(shard=2, term=5)
 
 
 def npm_package(name: str) -> Path:
@@ -63,10 +100,27 @@ class JavaScriptCase(SynchronousTestCase):
         self.port = reserved_port()
         self.node_count = 0
 
-    def start_daemon(self, *options: str) -> Daemon:
-        self.daemon = Daemon("--port", str(self.port), *options)
+    def start_daemon(self, *options: str, prelude: str = "") -> Daemon:
+        self.daemon = Daemon("--port", str(self.port), *options, prelude=prelude)
         self.addCleanup(self.daemon.kill)
         return self.daemon
+
+    def set_constants(self, name: str, **constants: int) -> None:
+        """Give other values to some constants of an example."""
+        file = self.folder / name
+        source = file.read_text()
+        for constant, value in constants.items():
+            source, count = re.subn(rf"const {constant} = \w+;", f"const {constant} = {value};", source)
+            self.assertEqual(count, 1, constant)
+        file.write_text(source)
+
+    def open_in_browser(self, path: str) -> Page:
+        """Serve the folder, and open this path."""
+        nginx = Nginx(FILE_SERVER, {"FOLDER": str(self.folder)})
+        self.addCleanup(nginx.close)
+        page = open_page(f"http://127.0.0.1:{nginx.ports[0]}/{path}")
+        self.addCleanup(page.close)
+        return page
 
     def publish(self, *windows: list[VizEvent]) -> None:
         """Store these events, as a new node."""
@@ -108,12 +162,7 @@ class JavaScriptCase(SynchronousTestCase):
 class FollowTests(JavaScriptCase):
     def follow(self, port: int, **constants: int) -> None:
         """Start ``follow.mjs``, with other values for some of its constants."""
-        file = self.folder / "follow.mjs"
-        source = file.read_text()
-        for name, value in ({"RETRY_MS": 100, "HISTORY_MS": 600_000} | constants).items():
-            source, count = re.subn(rf"const {name} = \w+;", f"const {name} = {value};", source)
-            self.assertEqual(count, 1, name)
-        file.write_text(source)
+        self.set_constants("follow.mjs", RETRY_MS=100, HISTORY_MS=600_000, **constants)
         self.start_client("follow.mjs", f"http://127.0.0.1:{port}")
 
     def assert_printed(self, count: int) -> None:
@@ -189,6 +238,180 @@ class FollowTests(JavaScriptCase):
         self.assertIsNone(self.client.poll())
 
 
+class StateTests(JavaScriptCase):
+    """``follow`` with ``onState``, ``onConnection`` and ``token``. The handler of the state always fails at its end."""
+
+    def follow(self, port: int, *token: str) -> None:
+        # An attempt that is given up while the proxy holds it would use up the bytes of the next one.
+        self.set_constants("follow.mjs", RETRY_MS=100, CONNECT_TIMEOUT_MS=600_000)
+        (self.folder / "calls.mjs").write_text(PRINT_CALLS)
+        self.start_client("calls.mjs", f"http://127.0.0.1:{port}", *token)
+
+    def calls(self, *names: str) -> list[list[Any]]:
+        """Return the calls of these handlers so far, each as its name and its argument."""
+        *lines, _incomplete = self.output("stdout").split("\n")
+        return [call for call in map(json.loads, lines) if call[0] in names]
+
+    def assert_calls(self, expected: list[list[Any]], names: tuple[str, ...] = ("state", "event")) -> None:
+        wait_until(lambda: len(self.calls(*names)) >= len(expected), explain=lambda: self.output("stderr"))
+        self.assertEqual(self.calls(*names), expected)
+
+    def test_the_state_comes_first_and_again_after_a_gap_even_if_it_is_empty(self) -> None:
+        self.start_daemon()
+        self.publish([elected(7)])
+        self.follow(self.port)
+        self.assert_calls([["state", [7]]])
+        self.publish([elected(8)])
+        self.assert_calls([["state", [7]], ["event", 8]])
+
+        self.daemon.kill()
+        wait_until(lambda: self.output("stderr").count("connecting again") >= 2)
+        self.start_daemon()
+        before_restart = [["connection", True], ["state", [7]], ["event", 8]]
+        after_restart = [["connection", False], ["connection", True], ["state", []]]
+        self.assert_calls(before_restart + after_restart, names=("connection", "state", "event"))
+        self.assertIn("onState failed: Error: a bug of the dashboard", self.output("stderr"))
+
+    def test_an_interrupted_state_arrives_whole_and_a_resumed_stream_brings_none(self) -> None:
+        # More than the 5,000 events of state=true. The connection ends within the second batch.
+        shards = list(range(5_001))
+        proxy = Proxy(self.port)
+        self.addCleanup(proxy.close)
+
+        def start_and_interrupt() -> None:
+            proxy.hold()
+            self.start_daemon("--websocket-compression", "off")
+            self.publish([elected(shard) for shard in shards])
+            connections = self.calls("connection").count(["connection", True])
+            proxy.truncate(proxy.down, after_bytes=180_000)
+            proxy.release(self.port)
+            wait_until(lambda: self.calls("connection").count(["connection", True]) > connections)
+            wait_until(lambda: self.calls("connection")[-1] == ["connection", False])
+            proxy.heal()
+
+        self.follow(proxy.port)
+        start_and_interrupt()
+        self.assert_calls([["state", shards]])
+
+        proxy.hold()
+        self.publish([elected(0, term=2)])
+        proxy.release(self.port)
+        self.assert_calls([["state", shards], ["event", 0]])
+
+        self.daemon.kill()
+        start_and_interrupt()
+        self.assert_calls([["state", shards], ["event", 0], ["state", shards]])
+
+    def test_a_truncated_state_is_passed_on_and_reported(self) -> None:
+        self.start_daemon(prelude=SMALL_STATE)
+        self.publish([elected(1), elected(2), elected(3)])
+        self.follow(self.port)
+        self.assert_calls([["state", [2, 3]]])
+        self.wait_for("stderr", "the state is incomplete")
+
+    def test_the_text_of_a_token_file_is_accepted_as_the_token(self) -> None:
+        tokens = self.folder / "tokens"
+        tokens.write_text("a-token_that-is-long-enough-1\n")
+        self.start_daemon("--token-file", str(tokens))
+        self.follow(self.port, tokens.read_text())
+        self.assert_calls([["state", []]])
+
+    def test_an_invalid_token_is_refused_and_not_shown(self) -> None:
+        self.follow(self.port, "Bearer s3cret")
+        self.assertEqual(self.client.wait(), 1)
+        self.assertIn("Error: the token is invalid", self.output("stderr"))
+        self.assertNotIn("s3cret", self.output("stderr"))
+
+
+class LeadersPageTests(JavaScriptCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.set_constants("follow.mjs", RETRY_MS=100)
+        self.nodes: dict[int, Publisher] = {}
+        self.addCleanup(self.disconnect_nodes)
+
+    def open_leaders(self, **constants: int) -> None:
+        self.set_constants("leaders.html", DRAW_MS=20, **constants)
+        self.page = self.open_in_browser(f"leaders.html?daemon=http://127.0.0.1:{self.port}")
+
+    def report(self, node: int, *events: VizEvent) -> None:
+        """Store events of a node, which stays connected."""
+        if node not in self.nodes:
+            self.nodes[node] = self.daemon.publisher(node, f"node-{node}")
+        self.nodes[node].send(events)
+        self.nodes[node].wait_stored()
+
+    def disconnect_nodes(self) -> None:
+        while self.nodes:
+            self.nodes.popitem()[1].close()
+
+    def assert_leaders(self, *leaders: tuple[int, int, int | None]) -> None:
+        """Check that the daemon's state and the table have these shards, terms and leaders."""
+        _, state = self.daemon.get("/api/state?types=Raft")
+        newest = [event["event"]["data"] for event in state["events"]]
+        self.assertEqual(sorted((each["shard"], each["term"], each["kind"].get("node")) for each in newest), [*leaders])
+        rows = [[str(shard), str(term), f"node {leader}" if leader else "none"] for shard, term, leader in leaders]
+        wait_until(lambda: self.page.run(ROWS) == rows, explain=lambda: f"{rows}, and not {self.page.run(ROWS)}")
+
+    def says(self, text: str) -> bool:
+        return text in self.page.run("return document.body.innerText")
+
+    def test_late_events_change_nothing_without_another_state(self) -> None:
+        self.start_daemon()
+        self.report(1, elected(10, term=5), elected(9, term=5), elected(8, term=5, leader=2), elected(7, term=5))
+        self.open_leaders(MIN_STATE_INTERVAL_MS=3_600_000)
+        self.assert_leaders((7, 5, 1), (8, 5, 2), (9, 5, 1), (10, 5, 1))
+
+        self.report(2, elected(10, term=7, leader=2), elected(9, term=6, leader=2))
+        self.report(1, stepped_down(10, term=5), elected(10, term=6), stepped_down(9, term=6))
+        # Events arrive in order, so a new row shows that the page has processed the earlier ones.
+        self.report(1, elected(0))
+        self.assert_leaders((0, 1, 1), (7, 5, 1), (8, 5, 2), (9, 6, 2), (10, 7, 2))
+        self.assertEqual(self.page.complaints(), [])
+
+    def test_a_leadership_ends_by_its_leader_by_its_publisher_or_in_a_higher_term(self) -> None:
+        self.start_daemon()
+        self.report(1, elected(0, leader=2), elected(1, leader=2), elected(2, leader=2), elected(3, leader=2))
+        self.open_leaders(MIN_STATE_INTERVAL_MS=3_600_000)
+        self.assert_leaders((0, 1, 2), (1, 1, 2), (2, 1, 2), (3, 1, 2))
+        self.report(2, stepped_down(0, term=1))
+        self.report(1, stepped_down(1, term=1))
+        self.report(3, stepped_down(2, term=2), stepped_down(3, term=2), elected(3, term=2, leader=3))
+        self.assert_leaders((0, 1, None), (1, 1, None), (2, 2, None), (3, 2, 3))
+
+    def test_it_follows_a_wiped_cluster_and_a_restart_of_the_daemon(self) -> None:
+        self.start_daemon()
+        self.report(1, elected(0, term=9), elected(1, term=9))
+        self.open_leaders(MIN_STATE_INTERVAL_MS=100, MAX_STATE_INTERVAL_MS=3_600_000)
+        self.assert_leaders((0, 9, 1), (1, 9, 1))
+        self.assertFalse(self.says("Not connected"))
+
+        self.disconnect_nodes()
+        self.daemon.wait_for("node-1.* disconnected")
+        wiped = elected(0, term=1, leader=2)
+        wiped.ts_ms = time.time_ns() // 1_000_000 + 60_000  # After the window that has the disconnect.
+        self.report(2, wiped)
+        self.assert_leaders((0, 1, 2), (1, 9, 1))
+
+        self.daemon.kill()
+        self.disconnect_nodes()
+        wait_until(lambda: self.says("Not connected"))
+        self.start_daemon()
+        wait_until(lambda: self.says("No node has reported a leader."))
+        self.report(3, elected(1, term=2, leader=3))
+        self.assert_leaders((1, 2, 3))
+        self.assertFalse(self.says("Not connected") or self.says("No node has reported"))
+
+    def test_it_drops_a_shard_that_has_left_the_state_without_an_event(self) -> None:
+        self.start_daemon(prelude=SMALL_STATE)
+        self.report(1, elected(1), elected(2))
+        self.open_leaders(MIN_STATE_INTERVAL_MS=100, MAX_STATE_INTERVAL_MS=300)
+        self.assert_leaders((1, 1, 1), (2, 1, 1))
+        self.report(1, elected(3))
+        self.assert_leaders((2, 1, 1), (3, 1, 1))
+        wait_until(lambda: self.says("the state is incomplete"))
+
+
 class GuideTests(JavaScriptCase):
     def setUp(self) -> None:
         super().setUp()
@@ -223,10 +446,7 @@ class GuideTests(JavaScriptCase):
 
     def test_a_web_page_follows_with_a_filter_and_a_failing_handler_until_it_aborts(self) -> None:
         (self.folder / "index.html").write_text("<!doctype html><title>Dashboard</title>")
-        nginx = Nginx(FILE_SERVER, {"FOLDER": str(self.folder)})
-        self.addCleanup(nginx.close)
-        page = open_page(f"http://127.0.0.1:{nginx.ports[0]}/")
-        self.addCleanup(page.close)
+        page = self.open_in_browser("index.html")
         self.publish([ELECTION, *numbered(0, 2)])
         page.run(
             """
