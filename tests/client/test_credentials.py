@@ -1,6 +1,9 @@
 """Tests of the credentials of a publisher, with a server that requires them."""
 
+import os
 import ssl
+import subprocess
+import sys
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -17,6 +20,23 @@ from vizd.client.credentials import bearer_authorization, first_token, tls_crede
 from vizd.client.publisher import Publisher
 from vizd.ingest.access import AccessRules
 from vizd.ingest.tls import ServerTls
+
+_PUBLISH_ONE_EVENT = """
+import sys
+from pathlib import Path
+from vizd.client.credentials import tls_credentials
+from vizd.client.publisher import Publisher
+from vizd.wire.vizd_pb2 import VizEvent
+
+target, patience_s, ca, *paths = sys.argv[1:]
+for cert, key in zip(paths[::2], paths[1::2]):
+    credentials = tls_credentials(Path(ca), Path(cert), Path(key))
+    publisher = Publisher(target, 1, "one", token="first-one", credentials=credentials, tls_name="vizd.example")
+    publisher.start()
+    publisher.emit(VizEvent(swim={"node": 1, "kind": 1}))
+    print(publisher.close(float(patience_s)))
+"""
+"""A program of its own, because gRPC aborts a process that passes it an empty key."""
 
 
 class AuthorizationTests(SynchronousTestCase):
@@ -90,6 +110,42 @@ class CredentialsTests(ServerTests):
         cert, key = self.nodes.signed("one")
         cert.write_text(cert.read_text() + ssl.DER_cert_to_PEM_cert(unrelated.replace(version_3, version_2, 1)))
         self.assertIsNotNone(tls_credentials(self.authority.path, cert, key))
+
+    def pipe_with(self, content: bytes) -> Path:
+        """Return a path as that of the shell's ``<(...)``. Its name is the number of its file descriptor."""
+        reading, writing = os.pipe()
+        self.addCleanup(os.close, reading)
+        with os.fdopen(writing, "wb") as file:
+            file.write(content)
+        return Path(f"/dev/fd/{reading}")
+
+    def test_a_certificate_and_a_key_may_come_from_pipes(self) -> None:
+        cert, key = self.nodes.signed("one")
+        trusted = cert.read_bytes().replace(b" CERTIFICATE", b" TRUSTED CERTIFICATE", 2)
+        both = self.pipe_with(key.read_bytes() + cert.read_bytes())
+        pairs = [
+            (cert, self.pipe_with(key.read_bytes())),
+            (self.pipe_with(cert.read_bytes()), key),
+            (self.pipe_with(trusted), self.pipe_with(key.read_bytes())),
+            (both, both),
+        ]
+        paths = [path for pair in pairs for path in pair]
+        pipes = {int(path.name) for path in paths if path.is_fifo()}
+        arguments = [f"127.0.0.1:{self.daemon.port}", str(PATIENCE_S), self.authority.path, *paths]
+        command = [sys.executable, "-c", _PUBLISH_ONE_EVENT, *arguments]
+        done = subprocess.run(command, pass_fds=pipes, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+        self.assertEqual((done.returncode, done.stdout.split()), (0, ["True"] * len(pairs)), done.stderr)
+
+    def test_an_empty_pipe_an_endless_file_and_the_wrong_key_in_a_pipe_are_refused(self) -> None:
+        cert, _ = self.nodes.signed("one")
+        _, other_key = self.nodes.signed("one")
+        for key, reason in (
+            (self.pipe_with(b""), "it is empty"),
+            (self.pipe_with(b"\0\0\n" + other_key.read_bytes()), "is not text"),
+            (Path("/dev/zero"), "it is over 16777216 bytes long"),
+            (self.pipe_with(other_key.read_bytes()), "it is not the key of"),
+        ):
+            self.assertRegex(self.error_of(self.authority.path, cert, key), f": {key.name}: .*{reason}")
 
     def assert_last_error(self, error: str, publisher: Publisher) -> None:
         # If the refusal arrives before the Hello is sent, the gRPC client reports INTERNAL. The next attempt is refused

@@ -18,14 +18,19 @@ from vizd.util.text_file import describe_read_error, to_utf8
 
 __all__ = [
     "certificates_pem",
+    "check_key_belongs",
     "check_key_matches",
+    "encode_key",
     "grpc_key_problem",
     "host_name_of",
     "invalid_authority",
     "key_pem",
+    "parse_certificates",
+    "parse_key",
     "period_problem",
     "read_certificates",
     "read_key",
+    "standard_certificates",
     "use_chain",
     "validity_warning",
     "why_worse",
@@ -47,7 +52,11 @@ def read_certificates(path: Path) -> list[x509.Certificate]:
 
     :raises ValueError: the file cannot be used; the message contains the reason and what to use instead.
     """
-    content = _read_pem(path, _CERTIFICATE_ADVICE)
+    return parse_certificates(_read_pem(path, _CERTIFICATE_ADVICE))
+
+
+def parse_certificates(content: bytes) -> list[x509.Certificate]:
+    """The same as ``read_certificates``, for the content of a file in UTF-8."""
     try:
         return x509.load_pem_x509_certificates(content)
     except (ValueError, x509.InvalidVersion):
@@ -60,7 +69,11 @@ def read_key(path: Path) -> PrivateKeyTypes:
     :raises ValueError: the file cannot be used; the message contains the reason and what to use instead, but
         nothing of the key.
     """
-    content = _read_pem(path, _KEY_ADVICE)
+    return parse_key(_read_pem(path, _KEY_ADVICE))
+
+
+def parse_key(content: bytes) -> PrivateKeyTypes:
+    """The same as ``read_key``, for the content of a file in UTF-8."""
     try:
         return serialization.load_pem_private_key(content, password=None)
     except TypeError:
@@ -75,8 +88,13 @@ def certificates_pem(path: Path) -> bytes:
 
     :raises ValueError: the file cannot be used, as in ``read_certificates``.
     """
-    blocks = [certificate.public_bytes(serialization.Encoding.PEM) for certificate in read_certificates(path)]
-    blocks += _TRUSTED_CERTIFICATE.findall(_read_pem(path, _CERTIFICATE_ADVICE))
+    return standard_certificates(_read_pem(path, _CERTIFICATE_ADVICE))
+
+
+def standard_certificates(content: bytes) -> bytes:
+    """The same as ``certificates_pem``, for the content of a file in UTF-8."""
+    blocks = [certificate.public_bytes(serialization.Encoding.PEM) for certificate in parse_certificates(content)]
+    blocks += _TRUSTED_CERTIFICATE.findall(content)
     return b"\n".join(blocks)
 
 
@@ -85,7 +103,12 @@ def key_pem(path: Path) -> bytes:
 
     :raises ValueError: the file cannot be used, as in ``read_key``.
     """
-    return read_key(path).private_bytes(
+    return encode_key(read_key(path))
+
+
+def encode_key(key: PrivateKeyTypes) -> bytes:
+    """Return a private key in the standard form of PEM."""
+    return key.private_bytes(
         encoding=serialization.Encoding.PEM,
         format=serialization.PrivateFormat.PKCS8,
         encryption_algorithm=serialization.NoEncryption(),
@@ -118,11 +141,18 @@ def check_key_matches(certificates: Path, key: Path) -> None:
 
     :raises ValueError: it does not, or one of the files cannot be used.
     """
-    certified_key = _public_key_of(read_certificates(certificates)[0])
-    given_key = read_key(key).public_key()
-    if _public_key_bytes(certified_key) != _public_key_bytes(given_key):
+    first_certificate = read_certificates(certificates)[0]
+    check_key_belongs(read_key(key), first_certificate, certificates)
+
+
+def check_key_belongs(key: PrivateKeyTypes, certificate: x509.Certificate, path: Path) -> None:
+    """Check that ``key`` belongs to ``certificate``, which is the first one in the file ``path``.
+
+    :raises ValueError: it does not, or the kind of the certificate's key is not supported.
+    """
+    if _public_key_bytes(_public_key_of(certificate)) != _public_key_bytes(key.public_key()):
         raise ValueError(
-            f"it is not the key of the first certificate in {str(certificates)!r};"
+            f"it is not the key of the first certificate in {str(path)!r};"
             " use its key, and put the certificates of the CAs last"
         )
 

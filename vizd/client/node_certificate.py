@@ -1,48 +1,115 @@
-"""Reads the certificate of a node and its key for gRPC, in all forms in which the daemon reads its own."""
+"""Reads the certificate of a node and its key for gRPC, in all forms in which the daemon reads its own.
 
+A file can be a pipe, as in ``--tls-key <(secrets get ...)``, which has its content only for the first read.
+"""
+
+import os
 import ssl
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
+from typing import NamedTuple
 
-from vizd.access.certificates import certificates_pem, check_key_matches, key_pem
-from vizd.util.text_file import to_utf8
+from vizd.access.certificates import (
+    check_key_belongs,
+    encode_key,
+    parse_certificates,
+    parse_key,
+    standard_certificates,
+)
+from vizd.util.text_file import describe_read_error, to_utf8
 
 __all__ = ["read_chain_and_key"]
 
-T = TypeVar("T")
+MAX_FILE_BYTES = 16 << 20
+"""Ends the read of an endless pipe or device. A chain has a few kilobytes."""
+
+
+class _File(NamedTuple):
+    """A file that was read. Its content is in UTF-8."""
+
+    path: Path
+    content: bytes
 
 
 def read_chain_and_key(cert: Path, key: Path) -> tuple[bytes, bytes]:
-    """Return the certificate with its chain, and its key, both in PEM format.
+    """Return the certificate with its chain, and its key, both in PEM format. Neither is empty.
 
     :raises ValueError: a file is invalid, or ``key`` does not belong to ``cert``.
     """
     try:
-        chain = _naming_file(certificates_pem, cert)
-        private_key = _naming_file(key_pem, key)
-        _naming_file(partial(check_key_matches, cert), key)
+        cert_file = _read(cert)
+        key_file = cert_file if key == cert else _read(key)
+        return _chain_and_key(cert_file, key_file)
     except ValueError as error:
+        raise ValueError(f"{str(cert)!r} and {str(key)!r} are not a PEM certificate and its key: {error}") from None
+
+
+def _read(path: Path) -> _File:
+    """:raises ValueError: the file cannot be read, is empty, or is too long."""
+    with _naming_file(path):
+        try:
+            with path.open("rb") as file:
+                content = file.read(MAX_FILE_BYTES + 1)
+        except OSError as error:
+            raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file in PEM format") from None
+        if len(content) > MAX_FILE_BYTES:
+            raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; use a file in PEM format")
+        text = to_utf8(content)
+        # gRPC aborts the process if a key or a chain is empty, and reads them only up to a null byte.
+        if not text or text.startswith(b"\0"):
+            raise ValueError("it is empty, or is not text; use a file in PEM format")
+    return _File(path, text)
+
+
+def _chain_and_key(cert: _File, key: _File) -> tuple[bytes, bytes]:
+    """:raises ValueError: a file is invalid, or ``key`` does not belong to ``cert``."""
+    try:
+        with _naming_file(cert.path):
+            certificates = parse_certificates(cert.content)
+        with _naming_file(key.path):
+            private_key = parse_key(key.content)
+            check_key_belongs(private_key, certificates[0], cert.path)
+    except ValueError:
         # OpenSSL and gRPC accept a few forms that the daemon refuses for its own files, such as a TRUSTED CERTIFICATE.
         if _openssl_accepts(cert, key):
-            return to_utf8(cert.read_bytes()), to_utf8(key.read_bytes())
-        raise ValueError(f"{str(cert)!r} and {str(key)!r} are not a PEM certificate and its key: {error}") from None
-    return chain, private_key
+            return cert.content, key.content
+        raise
+    return standard_certificates(cert.content), encode_key(private_key)
 
 
-def _naming_file(read: Callable[[Path], T], path: Path) -> T:
-    """Return ``read(path)``. Its ``ValueError`` calls the file "it", and gets the name of the file in front."""
+@contextmanager
+def _naming_file(path: Path) -> Iterator[None]:
+    """Put the name of the file in front of a ``ValueError``, which calls the file "it"."""
     try:
-        return read(path)
+        yield
     except ValueError as error:
         raise ValueError(f"{path.name}: {error}") from None
 
 
-def _openssl_accepts(cert: Path, key: Path) -> bool:
+def _openssl_accepts(cert: _File, key: _File) -> bool:
     try:
-        # Without a function for the password, OpenSSL asks for one in the terminal.
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert, key, password=lambda: "")
+        with _path_for_openssl(cert) as cert_path, _path_for_openssl(key) as key_path:
+            # Without a function for the password, OpenSSL asks for one in the terminal.
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert_path, key_path, password=lambda: "")
     except OSError:
         return False
     return True
+
+
+@contextmanager
+def _path_for_openssl(file: _File) -> Iterator[Path]:
+    """Yield a path with the content of a file. The module ``ssl`` loads a chain and a key only from paths.
+
+    :raises OSError: the file is a pipe, and this system has no files in memory.
+    """
+    if file.path.is_file():
+        yield file.path
+        return
+    # A temporary file would write a key to the disk, which the user of a pipe wants to avoid.
+    if not hasattr(os, "memfd_create"):
+        raise OSError("only Linux has files in memory")
+    with os.fdopen(os.memfd_create("pem"), "wb") as copy:
+        copy.write(file.content)
+        copy.flush()
+        yield Path(f"/proc/self/fd/{copy.fileno()}")
