@@ -296,6 +296,32 @@ class QuoteTests(SynchronousTestCase):
         self.assertEqual(Config.read({"data-dir": "data"}, {"VIZD_DATA_DIR": '"/data"'}).warnings(), [])
 
 
+class CommentTests(SynchronousTestCase):
+    """Variables with a comment at the end of their line, which systemd and Docker keep."""
+
+    def test_a_directory_keeps_its_comment_with_a_warning(self) -> None:
+        for text in ("/srv/vizd # history", "/srv/vizd\t#history", " # in memory"):
+            config = Config.read({}, {"VIZD_DATA_DIR": text})
+            self.assertEqual(config.data_dir, Path(text.strip()).absolute())
+            [warning] = config.warnings()
+            self.assertRegex(warning, "^VIZD_DATA_DIR: its # .* a line of its own$")
+
+    def test_every_variable_names_the_comment_in_a_warning_or_in_its_error(self) -> None:
+        for option in OPTIONS:
+            text = next(iter(CASES[option.name].valid), "file")
+            try:
+                [message] = Config.read({}, {option.variable: f"{text} # s3cret"}).reading_warnings
+                self.assertNotIn("s3cret", message)
+            except ConfigError as error:
+                message = str(error)
+                self.assertFalse(option.is_secret and "s3cret" in message, message)
+            self.assertRegex(message, f"^{option.variable}: .*its # .* a line of its own$")
+
+    def test_a_number_sign_within_a_word_or_in_an_option_is_no_warning(self) -> None:
+        self.assertEqual(Config.read({}, {"VIZD_CLUSTER_NAME": "prod#2"}).warnings(), [])
+        self.assertEqual(Config.read({"cluster-name": "prod #2"}, {"VIZD_CLUSTER_NAME": "prod # old"}).warnings(), [])
+
+
 class RustLogTests(SynchronousTestCase):
     def test_only_a_level_for_this_daemon_counts(self) -> None:
         for text, level in {

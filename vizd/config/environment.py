@@ -10,7 +10,15 @@ import difflib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-__all__ = ["is_quoted", "is_service_link", "rust_log_level", "service_links", "unknown_variables", "variable_text"]
+__all__ = [
+    "has_comment",
+    "is_quoted",
+    "is_service_link",
+    "rust_log_level",
+    "service_links",
+    "unknown_variables",
+    "variable_text",
+]
 
 _PREFIX = "VIZD_"
 _SERVICE_LINK = re.compile(r"(tcp|udp|sctp)://\S+", re.IGNORECASE)
@@ -19,6 +27,8 @@ _SERVICE_VARIABLE = re.compile(
     r"VIZD_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)_(PROTO|PORT|ADDR))"
 )
 """The names of the other variables that Kubernetes sets for a Service named ``vizd`` or ``vizd-something``."""
+_COMMENT = re.compile(r"(^|\s)#")
+"""Also at the start, because the spaces around a value are removed, as in ``VIZD_DATA_DIR= # in memory``."""
 _REPLACEMENTS = {
     "VIZD_LISTEN_ADDR": "use VIZD_INTERFACE for the address and VIZD_PORT for the port",
     "VIZD_ENABLE_CORS": "use VIZD_ALLOWED_ORIGINS for the sites whose pages may connect",
@@ -45,6 +55,11 @@ def variable_text(environment: Mapping[str, str], name: str) -> str | None:
 def is_quoted(text: str) -> bool:
     """Return whether a value begins and ends with the same kind of quote."""
     return len(text) >= 2 and text[0] == text[-1] and text[0] in "\"'"
+
+
+def has_comment(text: str) -> bool:
+    """Return whether a value has a ``#`` at which a shell would begin a comment."""
+    return _COMMENT.search(text) is not None
 
 
 def rust_log_level(environment: Mapping[str, str]) -> str | None:

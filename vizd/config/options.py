@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 from vizd.access.forwarded import Network, parse_network
 from vizd.access.hosts import Origin, is_allowed_host, parse_host, parse_origin
 from vizd.config import parsers
-from vizd.config.environment import is_quoted, rust_log_level, variable_text
+from vizd.config.environment import has_comment, is_quoted, rust_log_level, variable_text
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.watch.address import NodeAddress, parse_addresses
@@ -25,6 +25,10 @@ __all__ = ["OPTIONS", "Config", "ConfigError", "Option", "has_ipv6_loopback"]
 _MAX_SHOWN_CHARS = 200
 """An error message repeats this much of an invalid value."""
 _QUOTES_ADVICE = "its quotes count as part of the value, as with docker run --env-file: remove them"
+_COMMENT_ADVICE = (
+    "its # and the text after it count as part of the value, as with systemd and docker run --env-file:"
+    " if they are a comment, move it to a line of its own"
+)
 _Given = Mapping[str, Sequence[str]]
 
 
@@ -80,7 +84,7 @@ class Option:
             return self.parse(text.strip())
         except ValueError as error:
             shown = "its value" if self.is_secret else repr(text[:_MAX_SHOWN_CHARS])
-            advice = f"; {_QUOTES_ADVICE}" if is_quoted(text) else ""
+            advice = "".join(f"; {each}" for each in _shell_syntax_advice(text))
             raise ConfigError(f"{source}: {shown} is wrong: {error}{advice}") from None
 
 
@@ -370,7 +374,7 @@ class Config:
         if rust_level is not None and variable_text(environment, "VIZD_LOG_LEVEL") is None:
             environment = {**environment, "VIZD_LOG_LEVEL": rust_level}
         values = {option.attribute: option.read(options, environment) for option in OPTIONS}
-        warnings = (*_add_repetitions(values, given or {}), *_quote_warnings(options, environment))
+        warnings = (*_add_repetitions(values, given or {}), *_shell_syntax_warnings(options, environment))
         _fill_in_defaults(values, environment)
         config = cls(**values, demo=bool(options.get("demo")), reading_warnings=warnings)
         _check_ports(config)
@@ -418,13 +422,21 @@ def _add_repetitions(values: dict[str, Any], given: _Given) -> tuple[str, ...]:
     return tuple(warnings)
 
 
-def _quote_warnings(options: Mapping[str, Any], environment: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each variable that is valid although it is in quotes, such as a path."""
+def _shell_syntax_warnings(options: Mapping[str, Any], environment: Mapping[str, str]) -> Iterator[str]:
+    """Yield a warning for each variable that is valid although it has quotes or a comment, such as a path."""
     for option in OPTIONS:
         text = variable_text(environment, option.variable)
-        if options.get(option.name) is None and text is not None and is_quoted(text):
-            # The quotes are not removed: a log may already be stored under the name that has them.
-            yield f"{option.variable}: {_QUOTES_ADVICE}"
+        if options.get(option.name) is None and text is not None:
+            # The value stays as it is: a log may already be stored under this name.
+            yield from (f"{option.variable}: {advice}" for advice in _shell_syntax_advice(text))
+
+
+def _shell_syntax_advice(text: str) -> Iterator[str]:
+    """Yield advice for each part of a value that a shell would have removed. It does not repeat the value."""
+    if is_quoted(text):
+        yield _QUOTES_ADVICE
+    if has_comment(text):
+        yield _COMMENT_ADVICE
 
 
 # Defaults that can't be written as a text, or that depend on other options.
