@@ -21,6 +21,7 @@ PACKAGES = {
     "mount": "mount",
     "nginx": "nginx-light",
     "node": "nodejs",
+    "openssl": "openssl",
     "promtool": "prometheus",
     "redis-cli": "redis-tools",
     "redis-server": "redis-server",

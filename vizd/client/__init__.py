@@ -20,7 +20,7 @@ Single calls over gRPC
     ``operator_requests`` and ``connected_nodes`` serve ``vizctl`` and the simulator, by means of ``grpc_calls``.
 
 Shared by several of these
-    ``address``, ``credentials``, ``errors``, ``backoff`` and ``timestamps``.
+    ``address``, ``credentials``, ``errors``, ``tls_advice``, ``backoff`` and ``timestamps``.
 
 Old names
     ``filter_lists``, ``handshake``, ``moments``, ``tls_errors`` and ``trouble`` have no code of their own. They keep

@@ -23,6 +23,7 @@ from vizd.client.grpc_calls import (
     status_text,
 )
 from vizd.client.operator_requests import request_forget
+from vizd.client.tls_advice import TlsAdvice, TlsTerms
 from vizd.wire.vizd_pb2 import (
     DescribeNodeRequest,
     DescribeNodeResponse,
@@ -51,12 +52,15 @@ def request_connected_nodes(
     token: Token | None,
     credentials: grpc.ChannelCredentials | None,
     is_cancelled: Callable[[], bool] = lambda: False,
+    *,
+    tls_terms: TlsTerms | None = None,
 ) -> dict[int, str]:
     """Ask a daemon, and return the names of its connected nodes by their numbers.
 
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     :param credentials: those for TLS; ``None``: no TLS.
     :param is_cancelled: is called during the wait for the answer. If it returns true, the wait ends.
+    :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
     :raises ListingNotOffered: the daemon, or a proxy in front of it, does not offer this method.
     :raises DaemonError: the call has failed in any other way, the token file cannot be read, or the wait was cancelled.
     """
@@ -74,7 +78,8 @@ def request_connected_nodes(
         if error.code() in _NOT_OFFERED:
             warning = f"the daemon at {target} does not list its nodes, so a connected one may be replaced"
             raise ListingNotOffered(warning) from None
-        raise DaemonError(status_text(error)) from None
+        advice = TlsAdvice(tls_terms, credentials)
+        raise DaemonError(advice.add_to(status_text(error))) from None
     return {entry.node: entry.node_name for entry in response.nodes}
 
 

@@ -14,6 +14,7 @@ from google.protobuf.message import Message
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError, grpc_reason
 from vizd.client.grpc_calls import SERVICE, call_daemon
+from vizd.client.tls_advice import VIZCTL_TERMS, TlsAdvice
 from vizd.wire.vizd_pb2 import (
     BeginSilenceRequest,
     BeginSilenceResponse,
@@ -80,7 +81,8 @@ def _call(
     try:
         return call_daemon(target, method, request, response_type, token=token, credentials=credentials)
     except grpc.RpcError as error:
-        reason = grpc_reason(error.details())
+        advice = TlsAdvice(VIZCTL_TERMS, credentials)
+        reason = advice.add_to(grpc_reason(error.details()))
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
             name = method.removeprefix(f"{SERVICE}/")
             reason = f"it has no {name}: update the daemon, or let its proxy pass on this method"

@@ -33,6 +33,7 @@ from vizd.client.sender import Sender, StreamSettings
 from vizd.client.stats import PublisherStats
 from vizd.client.stream import StreamTiming, at_once
 from vizd.client.thread import PublisherThread
+from vizd.client.tls_advice import PUBLISHER_TERMS, TlsAdvice
 from vizd.events.catalogue import EventClass
 from vizd.wire.vizd_pb2 import Hello, VizEvent
 
@@ -75,6 +76,7 @@ class Publisher:
         now_ms: Callable[[], int] = lambda: time.time_ns() // 1_000_000,
         cleared: Callable[[], Awaitable[object]] = at_once,
         log: logging.Logger = _log,
+        tls_advice: TlsAdvice | None = None,
     ) -> None:
         """
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
@@ -99,6 +101,7 @@ class Publisher:
         :param cleared: awaited on the event loop of the thread before each batch, and before each heartbeat of an
             idle stream. The stream is silent until it returns. For watchers, and for simulations of nodes that hang.
         :param log: receives lines about connections and about rejected events.
+        :param tls_advice: that of a tool, which its publishers share; ``None``: advice in the terms of this class.
         :raises ValueError: ``target`` is a URL, the name is empty, the number is out of range, or a limit is not
             positive.
         """
@@ -115,6 +118,7 @@ class Publisher:
             token=token,
             credentials=credentials,
             tls_name=tls_name,
+            tls_advice=tls_advice or TlsAdvice(PUBLISHER_TERMS, credentials),
             proxy=proxy,
             timing=timing or StreamTiming(),
             now_ms=now_ms,

@@ -18,6 +18,7 @@ from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
 from vizd.client.stats import PublisherStats
 from vizd.client.stream import END_OF_STREAM_TIMEOUT_S, PublishStream, StreamEnded, StreamTiming
+from vizd.client.tls_advice import TlsAdvice
 from vizd.wire.vizd_pb2 import Hello, Welcome
 
 __all__ = ["Sender", "StreamSettings"]
@@ -51,6 +52,7 @@ class StreamSettings:
     proxy: str | None = field(repr=False)
     credentials: grpc.ChannelCredentials | None
     tls_name: str | None
+    tls_advice: TlsAdvice
     timing: StreamTiming
     now_ms: Callable[[], int]
     cleared: Callable[[], Awaitable[object]]
@@ -153,11 +155,12 @@ class Sender:
             finally:
                 was_connected = self._connected
                 self._connected = False
+            reason = self._settings.tls_advice.add_to(str(error))
             if error.code is grpc.StatusCode.FAILED_PRECONDITION:
                 self._stop_for_good(error)
             else:
-                self._log_reconnect(error, was_connected=was_connected)
-            self._last_error = str(error)
+                self._log_reconnect(reason, was_connected=was_connected)
+            self._last_error = reason
             if self._closing or self._fenced:
                 return
             connected_s = loop.time() - started_s if was_connected else 0
@@ -177,8 +180,7 @@ class Sender:
         name = self._identity.node_name
         self._log.error("%s: another process publishes as this node; stopped permanently (%s)", name, str(error))
 
-    def _log_reconnect(self, error: StreamEnded, *, was_connected: bool) -> None:
-        reason = str(error)
+    def _log_reconnect(self, reason: str, *, was_connected: bool) -> None:
         # Attempts that keep failing for the same reason are logged once.
         if was_connected or reason != self._last_error:
             self._log.warning(
@@ -228,6 +230,7 @@ class Sender:
     def _on_welcome(self, welcome: Welcome) -> None:
         self._connected = True
         self._streams += 1
+        self._settings.tls_advice.note_connection()
         self._log.info(
             "%s: connected to norikv-vizd %s at %s",
             self._identity.node_name,

@@ -23,6 +23,7 @@ from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
+from vizd.client.tls_advice import TlsAdvice, TlsTerms
 from vizd.events.from_json import event_from_json
 from vizd.events.simulations import simulated_incarnation
 from vizd.events.watchers import FREE_BITS
@@ -204,6 +205,7 @@ class Replay:
         token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
         tls_name: str | None = None,
+        tls_terms: TlsTerms | None = None,
         progress: Callable[[int], None] | None = None,
         on_stored: Callable[[], None] = lambda: None,
     ) -> None:
@@ -213,6 +215,7 @@ class Replay:
         :param shift: whether to move the times of the events so that the incident starts now.
         :param is_forced: the nodes replace real ones with their numbers and names. Otherwise they give way to these.
         :param token: is passed to each ``Publisher``, as are ``credentials`` and ``tls_name``.
+        :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
         :param progress: called in another thread, with the end of the next window.
         :param on_stored: called in another thread after the last event, before the streams are closed.
         """
@@ -222,6 +225,7 @@ class Replay:
         self._progress = progress
         self._on_stored = on_stored
         self._thread = PublisherThread("vizd-replay")
+        tls_advice = TlsAdvice(tls_terms, credentials)
 
         def create_publisher(node: int, name: str) -> Publisher:
             return Publisher(
@@ -234,6 +238,7 @@ class Replay:
                 token=token,
                 credentials=credentials,
                 tls_name=tls_name,
+                tls_advice=tls_advice,
                 timing=_TIMING,
                 log=_log,
             )

@@ -136,7 +136,12 @@ def _publish(
 ) -> Accounting:
     """Publish the events of the cluster until the deadline, deliver the last ones, and return their counts."""
     runner = SimulationRunner(
-        cluster, options.grpc, token=options.token, credentials=options.credentials, is_forced=is_forced
+        cluster,
+        options.grpc,
+        token=options.token,
+        credentials=options.credentials,
+        tls_terms=options.tls_terms,
+        is_forced=is_forced,
     )
     runner.start(on_failure=deadline.abort)
     deadline.sleep()
@@ -195,7 +200,9 @@ def _list_connected_nodes(options: argparse.Namespace, ask_elsewhere: ListNodes,
         return deadline.is_interrupted or time.monotonic() > deadline.end_s + STOP_TIMEOUT_S
 
     try:
-        return request_connected_nodes(options.grpc, options.token, options.credentials, should_give_up)
+        return request_connected_nodes(
+            options.grpc, options.token, options.credentials, should_give_up, tls_terms=options.tls_terms
+        )
     except ListingNotOffered as error:
         connected = ask_elsewhere()
         if connected is None:

@@ -11,6 +11,7 @@ from typing import NoReturn
 import grpc
 
 from vizd.client.credentials import Token, first_token, tls_credentials
+from vizd.client.tls_advice import SIMULATOR_TERMS
 from vizd.sim.cluster import MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE
 from vizd.sim.model.real_nodes.reporting import default_rate
 from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS, possible_scenarios
@@ -49,6 +50,7 @@ def create_parser(name: str) -> argparse.ArgumentParser:
         formatter_class=partial(argparse.RawDescriptionHelpFormatter, max_help_position=_HELP_INDENT),
     )
     _add_options(parser)
+    parser.set_defaults(tls_terms=SIMULATOR_TERMS)
     return parser
 
 

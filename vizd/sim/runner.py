@@ -19,6 +19,7 @@ from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
+from vizd.client.tls_advice import TlsAdvice, TlsTerms
 from vizd.events.simulations import simulated_incarnation
 from vizd.events.watchers import FREE_BITS
 from vizd.sim.accounting import Accounting
@@ -74,12 +75,14 @@ class SimulationRunner:
         token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
         tls_name: str | None = None,
+        tls_terms: TlsTerms | None = None,
         is_forced: bool = False,
     ) -> None:
         """
         :param cluster: a new cluster whose start time is ``wall_ms()``.
         :param target: address of the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param token: passed to each ``Publisher``, like ``credentials`` and ``tls_name``.
+        :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
         :param is_forced: the nodes replace real ones with their numbers and names. Otherwise they give way to these.
         """
         self._cluster = cluster
@@ -87,6 +90,7 @@ class SimulationRunner:
         node_count = len(cluster.names)
         events_per_node = max(MIN_EVENTS_PER_NODE, min(MAX_EVENTS_PER_NODE, MAX_BUFFERED_EVENTS // node_count))
         linger_s = max(TICK_S, min(MAX_LINGER_S, node_count / MAX_MESSAGES_PER_S))
+        tls_advice = TlsAdvice(tls_terms, credentials)
 
         def make_publisher(node: int, name: str, cleared: WaitUntilCleared) -> Publisher:
             max_events = cluster.uplinks[node].max_buffered_events or events_per_node
@@ -100,6 +104,7 @@ class SimulationRunner:
                 token=token,
                 credentials=credentials,
                 tls_name=tls_name,
+                tls_advice=tls_advice,
                 max_buffered_events=max_events,
                 max_buffered_bytes=max_events * BYTES_PER_BUFFERED_EVENT,
                 timing=StreamTiming(linger_s=linger_s),

@@ -11,6 +11,7 @@ from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import at_once
 from vizd.client.thread import PublisherThread
+from vizd.client.tls_advice import TlsAdvice, TlsTerms
 from vizd.watch.hang_check import HangCheck, WatcherPublisher
 from vizd.watch.node_number import node_number
 from vizd.wire.vizd_pb2 import DescribeNodeResponse
@@ -31,6 +32,7 @@ class DaemonLink:
 
     :ivar target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     :ivar hang_check: has all streams of this link. The owner of the link runs it.
+    :ivar tls_advice: is shared by all streams of this link.
     """
 
     def __init__(
@@ -40,18 +42,21 @@ class DaemonLink:
         token: Token | None,
         credentials: grpc.ChannelCredentials | None,
         tls_name: str | None,
+        tls_terms: TlsTerms | None = None,
     ) -> None:
         """
         :param thread: the thread on which the coroutines of this object run. Its publishers send on it, too.
         :param token: the token for the gRPC port; ``None``: send none.
         :param credentials: the TLS credentials; ``None``: no TLS.
         :param tls_name: the name that the daemon's certificate must have; ``None``: the host of ``target``.
+        :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
         """
         self.target = target
         self._thread = thread
         self._token = token
         self._credentials = credentials
         self._tls_name = tls_name
+        self.tls_advice = TlsAdvice(tls_terms, credentials)
         self._describing = asyncio.Semaphore(_MAX_DESCRIBING)
         # Only the success of the call counts, so it asks about a name that no node has.
         self.hang_check = HangCheck(target, lambda: self.describe_node(""))
@@ -73,6 +78,7 @@ class DaemonLink:
             token=self._token,
             credentials=self._credentials,
             tls_name=self._tls_name,
+            tls_advice=self.tls_advice,
             # 0 means that no time is sent. The daemon would take the watcher's time for the clock of the node.
             now_ms=lambda: 0,
             cleared=wait_to_send,

@@ -19,6 +19,7 @@ import grpc
 from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
+from vizd.client.tls_advice import TlsTerms
 from vizd.events.watchers import FREE_BITS, UNANSWERED, WATCHER
 from vizd.watch.address import MAX_ADDRESSES, NodeAddress, is_ipv6
 from vizd.watch.address_watcher import CONNECTED_CHECK_S, AddressWatcher, Roster
@@ -54,6 +55,7 @@ class Watcher:
         tls_name: str | None = None,
         resolve: Resolver = resolve_host,
         last_addresses: LastAddresses | None = None,
+        tls_terms: TlsTerms | None = None,
     ) -> None:
         """
         :param addresses: the entries of ``--watch``.
@@ -61,10 +63,11 @@ class Watcher:
             ``Publisher``.
         :param resolve: finds the IP addresses of the entries.
         :param last_addresses: keeps these for the next start; ``None``: they are not kept.
+        :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
         """
         self._entries = addresses
         self._thread = PublisherThread("vizd-watch")
-        self._link = DaemonLink(target, self._thread, token, credentials, tls_name)
+        self._link = DaemonLink(target, self._thread, token, credentials, tls_name, tls_terms)
         self._resolve = resolve
         self._last_addresses = last_addresses
 
@@ -110,14 +113,16 @@ class Watcher:
 
     async def _wait_for_stream(self, entry: NodeAddress, stream: Publisher) -> None:
         """Wait until the daemon has accepted the stream of an entry. Log the reason for the wait when it changes."""
-        logged_code = ""
+        logged_reason = None
         while not stream.connected:
             error = stream.stats.last_error or ""
             # The text starts with the name of the gRPC status.
             code, _, _ = error.partition(":")
+            # A daemon that is not running yet has the same status as one with other TLS settings.
+            reason = (code, self._link.tls_advice.advice_for(error))
             # ABORTED only asks for a reconnect, which follows at once.
-            if code and code not in (logged_code, grpc.StatusCode.ABORTED.name):
-                logged_code = code
+            if code and code != grpc.StatusCode.ABORTED.name and reason != logged_reason:
+                logged_reason = reason
                 if code == grpc.StatusCode.ALREADY_EXISTS.name:
                     _log.info("%s has another watcher; this one takes over when that one stops", entry.grpc)
                 else:

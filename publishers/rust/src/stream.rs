@@ -69,7 +69,7 @@ async fn stream(
     authorization: Option<&MetadataValue<Ascii>>,
     shared: &Shared,
 ) -> Result<(), Status> {
-    let channel = connect(endpoint).await?;
+    let channel = connect(endpoint).await.map_err(|why| explain_failed_connect(why, shared))?;
     let (requests, queue) = mpsc::channel(QUEUED_MESSAGES);
     let hello = PublishRequest { message: Some(publish_request::Message::Hello(shared.hello())) };
     requests.try_send(hello).map_err(|why| Status::internal(why.to_string()))?;
@@ -81,7 +81,7 @@ async fn stream(
     let (welcome, responses) = timeout(WELCOME_TIMEOUT, send_hello(channel, request))
         .await
         .map_err(|_| Status::deadline_exceeded("no Welcome came"))?
-        .map_err(with_port_hint)?;
+        .map_err(|why| explain_failed_hello(why, endpoint, shared))?;
     shared.welcomed(&welcome)?;
     let windows = Windows::new(welcome.window_ms, welcome.window_left_ms, hello_sent.elapsed());
     let max_bytes = match welcome.max_message_bytes as usize {
@@ -98,8 +98,7 @@ async fn stream(
 /// Opens a connection. The `connect_timeout` of tonic does not cover the TLS handshake.
 async fn connect(endpoint: &Endpoint) -> Result<Channel, Status> {
     let Ok(connected) = timeout(CONNECT_TIMEOUT, endpoint.connect()).await else {
-        let has_tls = endpoint.uri().scheme_str() == Some("https");
-        let step = if has_tls { "the TLS handshake or the DNS lookup" } else { "the DNS lookup" };
+        let step = if has_tls(endpoint) { "the TLS handshake or the DNS lookup" } else { "the DNS lookup" };
         let limit_s = CONNECT_TIMEOUT.as_secs();
         return Err(Status::deadline_exceeded(format!("no connection within {limit_s} s: {step} timed out")));
     };
@@ -111,13 +110,43 @@ fn root_cause(why: &dyn Error) -> String {
     why.source().map_or_else(|| why.to_string(), root_cause)
 }
 
-/// Only an error of the transport has a source. Before the Welcome, it is what an HTTP/1 port causes.
-fn with_port_hint(why: Status) -> Status {
+fn has_tls(endpoint: &Endpoint) -> bool {
+    endpoint.uri().scheme_str() == Some("https")
+}
+
+/// Adds what to check if the server has not answered the TLS handshake with TLS.
+fn explain_failed_connect(why: Status, shared: &Shared) -> Status {
+    // tonic passes on only the text of this error of rustls.
+    if !why.message().contains("InvalidContentType") {
+        return why;
+    }
+    with_advice(why, "this port does not use TLS: enable it in the daemon, or use http://", shared)
+}
+
+/// Adds what to check if the connection has ended before the Welcome. A load balancer without a daemon also ends
+/// it, so each advice has a condition.
+fn explain_failed_hello(why: Status, endpoint: &Endpoint, shared: &Shared) -> Status {
+    // Only an error of the transport has a source.
     if why.source().is_none() {
         return why;
     }
-    let hint = "if this is the daemon's HTTP port, use its gRPC port, by default 9091";
-    Status::new(why.code(), format!("{}; {hint}", why.message()))
+    let advice = if has_tls(endpoint) {
+        // With TLS 1.3, the daemon refuses a client's certificate only after the client's part of the handshake.
+        "if the daemon requires a client certificate, pass ClientTlsConfig::identity one that its --tls-client-ca \
+         has signed"
+    } else {
+        "if the daemon uses TLS, use https:// and pass its CA to Endpoint::tls_config; \
+         if this is the daemon's HTTP port, use its gRPC port, by default 9091"
+    };
+    with_advice(why, advice, shared)
+}
+
+fn with_advice(why: Status, advice: &str, shared: &Shared) -> Status {
+    // The endpoint has worked, so the error means that the daemon has gone away.
+    if shared.stats().streams > 0 {
+        return why;
+    }
+    Status::new(why.code(), format!("{}; {advice}", why.message()))
 }
 
 async fn send_hello(

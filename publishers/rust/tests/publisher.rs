@@ -2,6 +2,7 @@
 
 mod daemon;
 
+use std::process::Command;
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use daemon::{Daemon, TIMEOUT, wait_until};
 use norikv_vizd_publisher::wire::{RaftEvt, VizEvent, raft_evt, viz_event::Event};
 use norikv_vizd_publisher::{Node, Publisher, now_ms};
 use tokio::time;
-use tonic::transport::{ClientTlsConfig, Endpoint};
+use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
 
 fn raft(shard: u32, kind: Option<raft_evt::Kind>) -> VizEvent {
     let event = Some(Event::Raft(RaftEvt { shard, term: 7, kind }));
@@ -24,13 +25,37 @@ fn node() -> Node {
     Node { number: 1, name: "node-1".into(), version: "0.4.2".into() }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs twistd with norikv-vizd in the PATH"]
-async fn a_daemon_that_has_lost_its_log_knows_the_leaders_again() {
-    // While this socket is bound, no other program is assigned the port.
+/// While this socket is bound, no other program is assigned its port.
+fn reserve_port() -> tokio::net::TcpSocket {
     let reserved = tokio::net::TcpSocket::new_v4().unwrap();
     reserved.set_reuseaddr(true).unwrap();
     reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    reserved
+}
+
+/// Writes a self-signed certificate for 127.0.0.1 to `cert.pem`, and its key to `key.pem`.
+fn create_certificate() -> Certificate {
+    let folder = env!("CARGO_TARGET_TMPDIR");
+    let arguments = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=vizd -keyout key.pem \
+        -out cert.pem -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE";
+    let output = Command::new("openssl").args(arguments.split(' ')).current_dir(folder).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    Certificate::from_pem(std::fs::read(format!("{folder}/cert.pem")).unwrap())
+}
+
+fn assert_is_told(advice: &str, endpoint: Endpoint) {
+    let publisher = Publisher::start(endpoint, None, node(), 1_000);
+    wait_until(advice, || publisher.stats().last_error.is_some_and(|error| error.contains(advice)));
+}
+
+fn endpoint(scheme: &str, port: u16) -> Endpoint {
+    format!("{scheme}://127.0.0.1:{port}").parse().unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs twistd with norikv-vizd in the PATH"]
+async fn a_daemon_that_has_lost_its_log_knows_the_leaders_again() {
+    let reserved = reserve_port();
     let port = reserved.local_addr().unwrap().port();
     let daemon = Daemon::start(port);
     let publisher = daemon.publisher(node());
@@ -49,13 +74,40 @@ async fn a_daemon_that_has_lost_its_log_knows_the_leaders_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs twistd with norikv-vizd in the PATH"]
-async fn a_node_at_the_http_port_is_told_the_grpc_port() {
+async fn a_node_at_the_http_port_or_with_needless_tls_is_told_so() {
     let daemon = Daemon::start(0);
-    let endpoint = format!("http://127.0.0.1:{}", daemon.http_port).parse().unwrap();
-    let publisher = Publisher::start(endpoint, None, node(), 1_000);
-    wait_until("the error names the gRPC port", || {
-        publisher.stats().last_error.is_some_and(|error| error.contains("use its gRPC port"))
-    });
+    assert_is_told("use its gRPC port", endpoint("http", daemon.http_port));
+    let with_tls = endpoint("https", daemon.grpc_port).tls_config(ClientTlsConfig::new()).unwrap();
+    assert_is_told("InvalidContentType; this port does not use TLS", with_tls);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs openssl, and twistd with norikv-vizd in the PATH"]
+async fn a_node_without_tls_or_without_a_certificate_is_told_so() {
+    let trust = ClientTlsConfig::new().ca_certificate(create_certificate());
+    let daemon = Daemon::start_with(0, &["--tls-cert=cert.pem", "--tls-key=key.pem", "--tls-client-ca=cert.pem"]);
+    assert_is_told("; if the daemon uses TLS", endpoint("http", daemon.grpc_port));
+    let without_certificate = endpoint("https", daemon.grpc_port).tls_config(trust).unwrap();
+    assert_is_told("; if the daemon requires a client certificate", without_certificate);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs twistd with norikv-vizd in the PATH"]
+async fn a_node_that_has_been_connected_gets_no_advice() {
+    let reserved = reserve_port();
+    let daemon = Daemon::start(reserved.local_addr().unwrap().port());
+    let publisher = daemon.publisher(node());
+    wait_until("it is connected", || publisher.stats().connected);
+    drop(daemon);
+
+    // A load balancer without a daemon closes each connection. The second one follows the error of the first.
+    let balancer = reserved.listen(1).unwrap();
+    let (first, _) = time::timeout(TIMEOUT, balancer.accept()).await.unwrap().unwrap();
+    first.readable().await.unwrap();
+    drop(first);
+    let _second = time::timeout(TIMEOUT, balancer.accept()).await.unwrap().unwrap();
+    let error = publisher.stats().last_error.unwrap();
+    assert!(!error.contains("if th"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

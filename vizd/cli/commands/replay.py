@@ -25,6 +25,7 @@ from vizd.cli.text import file_name_text, quantity_text
 from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
+from vizd.client.tls_advice import VIZCTL_TERMS_WITHOUT_CERTIFICATE
 from vizd.incident_file.chunks import NotAnIncident
 from vizd.incident_file.reader import IncidentReader, Item, open_source
 from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult, publishing_node
@@ -112,6 +113,7 @@ def replay_file(
                     is_forced=force,
                     token=token,
                     credentials=credentials,
+                    tls_terms=VIZCTL_TERMS_WITHOUT_CERTIFICATE,
                     progress=partial(_show_progress, update_bar, incident),
                 )
                 has_finished = _run_replay(replay)
@@ -150,7 +152,7 @@ def _connected_nodes(
     :raises CannotReplay: no daemon answers at ``target``, or it refuses the token.
     """
     try:
-        return request_connected_nodes(target, token, credentials)
+        return request_connected_nodes(target, token, credentials, tls_terms=VIZCTL_TERMS_WITHOUT_CERTIFICATE)
     except DaemonError as error:
         raise CannotReplay(f"no daemon at {target} accepted a stream ({error})") from None
     except ListingNotOffered as error:

@@ -14,6 +14,7 @@ from vizd.cli.grpc_options import grpc_target_at_url
 from vizd.cli.nodes_over_http import connected_nodes_over_http
 from vizd.cli.options import DEFAULT_URL, CommonOptions
 from vizd.cli.running import PIPE_CLOSED
+from vizd.client.tls_advice import VIZCTL_TERMS
 
 __all__ = ["simulate"]
 
@@ -39,7 +40,9 @@ def simulate(context: click.Context, arguments: tuple[str, ...]) -> None:
     # For the gRPC port, each of these has a replacement that takes precedence.
     http_token_file = simulation.token_file
     simulation.token_file = simulation.publish_token_file or http_token_file
-    simulation.tls_ca = simulation.tls_ca or simulation.ca
+    if not simulation.tls_ca:
+        simulation.tls_ca = simulation.ca
+        simulation.tls_terms = VIZCTL_TERMS
     complete_options(parser, simulation)
 
     has_url = simulation.url is not None

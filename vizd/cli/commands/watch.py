@@ -12,6 +12,7 @@ import click
 from vizd.cli.grpc_options import grpc_credentials, grpc_target, grpc_token, with_grpc_target, with_publish_token
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.running import exit_with_error
+from vizd.client.tls_advice import VIZCTL_TERMS_WITHOUT_CERTIFICATE
 from vizd.watch.address import NodeAddress, parse_addresses
 from vizd.watch.last_addresses import AddressFile
 
@@ -39,7 +40,12 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
         entries = parse_addresses(",".join(addresses))
         token = grpc_token(options, publish_token_file)
         watcher = Watcher(
-            entries, target, token=token, credentials=grpc_credentials(options), last_addresses=_address_file(entries)
+            entries,
+            target,
+            token=token,
+            credentials=grpc_credentials(options),
+            last_addresses=_address_file(entries),
+            tls_terms=VIZCTL_TERMS_WITHOUT_CERTIFICATE,
         )
     except ValueError as error:
         exit_with_error(str(error), click.UsageError.exit_code)

@@ -13,18 +13,24 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Daemon {
     process: Child,
     pub http_port: u16,
-    grpc_port: u16,
+    pub grpc_port: u16,
 }
 
 impl Daemon {
     /// Runs `twistd` from the PATH. Port 0 is any free one.
     pub fn start(grpc_port: u16) -> Self {
+        Self::start_with(grpc_port, &[])
+    }
+
+    /// The same, with further options. Their paths are relative to `CARGO_TARGET_TMPDIR`.
+    pub fn start_with(grpc_port: u16, options: &[&str]) -> Self {
         let mut command = Command::new("twistd");
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("VIZD_")) {
             command.env_remove(name); // The variable would configure the daemon.
         }
         let process = command
             .args(["-n", "--pidfile=", "vizd", "--port=0", &format!("--grpc-port={grpc_port}")])
+            .args(options)
             .current_dir(env!("CARGO_TARGET_TMPDIR"))
             .stdout(Stdio::piped())
             .spawn()
