@@ -18,10 +18,15 @@ const ICONS = {
     '<path d="M1 1h14v14H1z" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="M1 10l9-9M6 15l9-9" stroke="#8a95a2" stroke-width="2"/>',
 };
 
+/** The icons of problems, from the mildest to the worst. */
+const PROBLEM_ICONS = ["warning", "critical", "outage"];
+
 export class Tab {
-  /** The name of the current icon, and the short text of the last problem that was seen. */
+  /** The name of the current icon. */
   #icon;
-  #notified;
+  /** The short text of the last problem that was seen, and the highest index in `PROBLEM_ICONS` that it has had. */
+  #problem;
+  #worstRank = -1;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -47,13 +52,17 @@ export class Tab {
     document.querySelector("link[rel=icon]").setAttribute("href", `data:image/svg+xml,${encodeURIComponent(picture)}`);
   }
 
-  /** One notification for each new problem, if the user has allowed them and the page does not have the focus. */
+  /** One notification for each new or worse problem, if the user has allowed them and the page has no focus. */
   #notify({ severity, short, rest, stale }) {
     const problem = severity || stale ? short : undefined;
-    if (problem === this.#notified) return;
-    this.#notified = problem;
+    // A warning can become an outage, and keep its text.
+    const rank = PROBLEM_ICONS.indexOf(this.#icon);
+    if (problem === this.#problem && rank <= this.#worstRank) return;
+    this.#problem = problem;
+    this.#worstRank = rank;
     if (!problem || document.hasFocus() || globalThis.Notification?.permission !== "granted") return;
-    notify(short, { body: rest, tag: "norikv" });
+    // With the tag, it replaces the previous notification. Without `renotify`, it would do so silently.
+    notify(short, { body: rest, tag: "norikv", renotify: true });
   }
 }
 
@@ -71,10 +80,16 @@ function iconOf(summary) {
 
 /**
  * Show a notification, and return it; undefined if the browser can't. Chrome on Android can't, even with a permission.
+ * A click on it brings this tab to the front.
  */
 export function notify(title, options) {
   try {
-    return new Notification(title, options);
+    const notification = new Notification(title, options);
+    notification.onclick = () => {
+      window.focus();
+      notification.close();
+    };
+    return notification;
   } catch {
     return undefined;
   }
