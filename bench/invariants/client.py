@@ -6,15 +6,19 @@ This module has the actions. ``kinds`` combines them to behaviours.
 import asyncio
 import contextlib
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from random import Random
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import urlencode, urlsplit
 
+import httpx
 import msgspec
 
+from bench.harness.daemon import REQUEST_TIMEOUT_S
 from bench.harness.filters import Asked
-from bench.invariants.events import Forms
+from bench.invariants.events import Forms, slot_of
 from bench.invariants.log import read_position
 from bench.invariants.received import record_of
 from bench.invariants.transcript import Note, Transcript
@@ -63,6 +67,10 @@ class Plan:
     survives: bool = False
 
 
+class _State(msgspec.Struct):
+    events: msgspec.Raw
+
+
 def _now_us() -> int:
     return time.time_ns() // 1000
 
@@ -75,6 +83,10 @@ def _end_ms(position: str) -> int:
 def _axes(asked: Asked) -> dict[str, Any]:
     axes = {"types": asked.types, "nodes": asked.nodes, "shards": asked.shards}
     return {axis: list(values) for axis, values in axes.items() if values}
+
+
+def _filter_query(asked: Asked) -> dict[str, str]:
+    return {axis: ",".join(map(str, values)) for axis, values in _axes(asked).items()}
 
 
 class Client:
@@ -101,6 +113,8 @@ class Client:
         self._pings: list[str] = []
         self._pongs: dict[str, int] = {}
         self._announced_ms = 0
+        self._newest_values: dict[object, int] = {}
+        """With a budget: for the key of each phase and gauge, the id of the last event that was received."""
         self._is_held = False
         self.is_history_open = False
         self._connections = 0
@@ -126,7 +140,7 @@ class Client:
         by_query = not self.plan.asked.by_message
         query: dict[str, Any] = {"state": "false", "json": str(self.asked.is_json).lower()}
         if by_query or position is not None:
-            query |= {axis: ",".join(map(str, values)) for axis, values in _axes(self.asked).items()}
+            query |= _filter_query(self.asked)
         if position is not None:
             query["position"] = position
         if self.plan.max_lag_ms is not None:
@@ -283,10 +297,17 @@ class Client:
                 self.position = note.fields.get("position") or self.position
                 if note.word == "position":
                     self._announced_ms = _end_ms(note.fields["position"])
+                if note.word == "budgeted" and not note.fields["is_provisional"]:
+                    self._newest_values |= self._values_among(note.fields["ids"])
             case "history_end":
                 self.is_history_open = False
             case "error":
                 self.is_history_open = self.is_history_open and note.fields.get("code") != "busy"
+
+    def _values_among(self, ids: Sequence[int]) -> dict[object, int]:
+        """Return the ids of the phases and gauges among these events, by their keys."""
+        keys = self._forms.keys
+        return {key: event_id for event_id in ids if (key := keys[slot_of(event_id)]) is not None}
 
     async def _is_served(self) -> bool:
         """Return whether the daemon still sends new events."""
@@ -301,6 +322,7 @@ class Client:
 
         The client is done when a ``position`` message names a window that ended after this call. An earlier position
         is not enough: a client that is behind also receives one after 5 s without a batch, as when the log has stalled.
+        A client with a budget then reads on while it lacks values.
         """
         called_ms = _now_us() // 1000
         give_up_s = time.monotonic() + FINISH_TIMEOUT_S
@@ -318,6 +340,8 @@ class Client:
             await self.take(FINISH_TIMEOUT_S, until=lambda: not self._pings, to_the_end=True)
         left_s = give_up_s - time.monotonic()
         await self.take(left_s, until=lambda: self._announced_ms > called_ms, to_the_end=True)
+        if self._announced_ms > called_ms and self.plan.max_kbps is not None:
+            await self._take_waiting_values(give_up_s)
         if self._announced_ms > called_ms and self.wire is not None:
             self.note("finished")
         elif self.plan.receive_bytes is not None and await self._is_served():
@@ -327,3 +351,27 @@ class Client:
         if self.wire is not None:
             self.wire.close()
             self.wire = None
+
+    async def _take_waiting_values(self, give_up_s: float) -> None:
+        """Receive messages until the client has the phases and gauges of the daemon's state, or the time is over.
+
+        After the client has caught up, they wait until their share of the budget has paid for the transitions. No
+        message marks their end. The state only decides when the client stops; the check compares with the log.
+        """
+        while self.wire is not None and time.monotonic() < give_up_s:
+            # The state is read again each time, because a gauge can expire before it is sent.
+            ids = await asyncio.to_thread(self._read_state)
+            has_all = partial(self._has_values, self._values_among(ids))
+            await self.take(STILL_COMES_S, until=has_all, to_the_end=True)
+            if has_all():
+                return
+
+    def _has_values(self, values: dict[object, int]) -> bool:
+        return values.items() <= self._newest_values.items()
+
+    def _read_state(self) -> Sequence[int]:
+        """Return the ids of the events in ``/api/state`` that pass the filter. This blocks."""
+        url = f"http://{urlsplit(self._url).netloc}/api/state"
+        answer = httpx.get(url, params=_filter_query(self.asked), timeout=REQUEST_TIMEOUT_S, trust_env=False)
+        state = msgspec.json.decode(answer.raise_for_status().content, type=_State)
+        return self._forms.ids_from_json(bytes(state.events))
