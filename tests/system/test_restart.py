@@ -76,17 +76,21 @@ class RestartTests(SynchronousTestCase):
                 daemon.end(number)
 
     def recipes(self) -> list[list[str]]:
-        """Return the manual's commands for a backup and for a restore, with the directories of this test."""
+        """Return the manual's commands for a backup, a restore and a move, with the directories of this test."""
         program("sqlite3")
         manual = (ROOT / "docs/howto/operations.md").read_text()
         section = manual.partition("## Back up, restore")[2].partition("\n## ")[0]
         place = self.directory.parent
-        paths = {"/var/lib/norikv-vizd": self.directory, "COPY": place / "copy", "OLD": place / "old"}
+        # With DynamicUser=yes, systemd makes the path a relative link.
+        link = place / "link"
+        link.symlink_to(self.directory.name)
+        paths = {"/var/lib/norikv-vizd": link, "COPY": place / "copy", "OLD": place / "old", "NEW": place / "new"}
         section = re.sub("|".join(paths), lambda name: str(paths[name[0]]), section)
-        return [[program("bash"), "-ec", script] for script in section.split("```")[1::2]]
+        scripts = section.split("```")[1::2] + re.findall(r"`(cp -a .*?)`", section)
+        return [[program("bash"), "-ec", script] for script in scripts]
 
     def test_the_manuals_backup_ends_beside_commits_and_is_restored_over_a_killed_daemon(self) -> None:
-        back_up, restore = self.recipes()
+        back_up, restore, move = self.recipes()
         daemon = self.start()
         other_files = [self.directory / "incidents/notes", self.directory / "watched-addresses.json"]
         for path in other_files:
@@ -118,6 +122,11 @@ class RestartTests(SynchronousTestCase):
         self.assertFalse(restored.has_said("damaged"))
         self.assertEqual([path.read_text() for path in other_files], ["{}", "{}"])
         self.assertEqual([path for path in self.directory.rglob("*") if path.stat().st_mode & 0o077], [])
+
+        subprocess.run(move, check=True, timeout=TIMEOUT_S)
+        moved = self.directory.parent / "new"
+        self.assertFalse(moved.is_symlink())
+        self.assertEqual((moved / "log.sqlite3").read_bytes(), (self.directory / "log.sqlite3").read_bytes())
 
     def test_connected_nodes_count_as_disconnected_since_the_last_window(self) -> None:
         daemon = self.start()

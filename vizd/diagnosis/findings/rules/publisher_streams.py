@@ -86,7 +86,7 @@ class NodeMissing(Rule):
     )
     opens_when = (
         "A member sends no data for `after_s`, and has not left. If it [may still"
-        " work](verdicts.md#a-node-that-sends-no-data), the wait is `always_after_s`. This applies to members that"
+        " work](verdicts.md#a-node-that-sends-no-data), the wait is `always_after_s`. The rule covers members that"
         " have sent data before, or are in `--watch`. After all nodes have left, a finding also opens for a node that"
         f" is still away {duration_text(PLANNED_START_MS)} after the first node has returned."
     )

@@ -71,8 +71,8 @@ class WatchFailing(Rule):
     )
     limitations = (
         "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. If the node"
-        " has answered before, or another node lists its address, a missing answer changes the node's verdict instead"
-        " of opening this finding."
+        " has answered before, a missing answer changes its verdict instead of opening this finding. So does a refused"
+        " connection, if another node lists the address."
     )
     kinds = ("Watch.Trouble", "Watch.TroubleOver")
     inputs = ("Hello", "Watch")
