@@ -140,12 +140,18 @@ class CredentialsTests(ServerTests):
         cert, _ = self.nodes.signed("one")
         _, other_key = self.nodes.signed("one")
         for key, reason in (
-            (self.pipe_with(b""), "it is empty"),
-            (self.pipe_with(b"\0\0\n" + other_key.read_bytes()), "is not text"),
+            (self.pipe_with(b""), "it contains no private key"),
             (Path("/dev/zero"), "it is over 16777216 bytes long"),
             (self.pipe_with(other_key.read_bytes()), "it is not the key of"),
         ):
             self.assertRegex(self.error_of(self.authority.path, cert, key), f": {key.name}: .*{reason}")
+
+    def test_a_null_byte_at_the_start_is_refused_only_where_grpc_would_see_it(self) -> None:
+        cert, key = self.nodes.signed("one")
+        cert.write_bytes(b"\0\0\n" + cert.read_bytes())
+        self.assert_delivers_with(cert, key)
+        cert.write_bytes(cert.read_bytes().replace(b" CERTIFICATE", b" TRUSTED CERTIFICATE"))
+        self.assertIn("it contains no certificate", self.error_of(self.authority.path, cert, key))
 
     def assert_last_error(self, error: str, publisher: Publisher) -> None:
         # If the refusal arrives before the Hello is sent, the gRPC client reports INTERNAL. The next attempt is refused

@@ -31,6 +31,11 @@ class _File(NamedTuple):
     path: Path
     content: bytes
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether gRPC would abort the process for an empty key or chain. It reads them only up to a null byte."""
+        return not self.content or self.content.startswith(b"\0")
+
 
 def read_chain_and_key(cert: Path, key: Path) -> tuple[bytes, bytes]:
     """Return the certificate with its chain, and its key, both in PEM format. Neither is empty.
@@ -46,7 +51,7 @@ def read_chain_and_key(cert: Path, key: Path) -> tuple[bytes, bytes]:
 
 
 def _read(path: Path) -> _File:
-    """:raises ValueError: the file cannot be read, is empty, or is too long."""
+    """:raises ValueError: the file cannot be read, or is too long."""
     with _naming_file(path):
         try:
             with path.open("rb") as file:
@@ -55,11 +60,7 @@ def _read(path: Path) -> _File:
             raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file in PEM format") from None
         if len(content) > MAX_FILE_BYTES:
             raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; use a file in PEM format")
-        text = to_utf8(content)
-        # gRPC aborts the process if a key or a chain is empty, and reads them only up to a null byte.
-        if not text or text.startswith(b"\0"):
-            raise ValueError("it is empty, or is not text; use a file in PEM format")
-    return _File(path, text)
+    return _File(path, to_utf8(content))
 
 
 def _chain_and_key(cert: _File, key: _File) -> tuple[bytes, bytes]:
@@ -72,7 +73,7 @@ def _chain_and_key(cert: _File, key: _File) -> tuple[bytes, bytes]:
             check_key_belongs(private_key, certificates[0], cert.path)
     except ValueError:
         # OpenSSL and gRPC accept a few forms that the daemon refuses for its own files, such as a TRUSTED CERTIFICATE.
-        if _openssl_accepts(cert, key):
+        if not (cert.is_empty or key.is_empty) and _openssl_accepts(cert, key):
             return cert.content, key.content
         raise
     return standard_certificates(cert.content), encode_key(private_key)
