@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import time
@@ -242,8 +243,7 @@ class StateTests(JavaScriptCase):
     """``follow`` with ``onState``, ``onConnection`` and ``token``. The handler of the state always fails at its end."""
 
     def follow(self, port: int, *token: str) -> None:
-        # An attempt that is given up while the proxy holds it would use up the bytes of the next one.
-        self.set_constants("follow.mjs", RETRY_MS=100, CONNECT_TIMEOUT_MS=600_000)
+        self.set_constants("follow.mjs", RETRY_MS=100)
         (self.folder / "calls.mjs").write_text(PRINT_CALLS)
         self.start_client("calls.mjs", f"http://127.0.0.1:{port}", *token)
 
@@ -278,28 +278,29 @@ class StateTests(JavaScriptCase):
         proxy = Proxy(self.port)
         self.addCleanup(proxy.close)
 
-        def start_and_interrupt() -> None:
-            proxy.hold()
+        def start_with_state() -> None:
             self.start_daemon("--websocket-compression", "off")
             self.publish([elected(shard) for shard in shards])
-            connections = self.calls("connection").count(["connection", True])
             proxy.truncate(proxy.down, after_bytes=180_000)
-            proxy.release(self.port)
-            wait_until(lambda: self.calls("connection").count(["connection", True]) > connections)
-            wait_until(lambda: self.calls("connection")[-1] == ["connection", False])
-            proxy.heal()
 
+        start_with_state()
         self.follow(proxy.port)
-        start_and_interrupt()
+        proxy.wait_ended(1)
+        proxy.heal()
         self.assert_calls([["state", shards]])
 
-        proxy.hold()
+        proxy.reset()
         self.publish([elected(0, term=2)])
-        proxy.release(self.port)
         self.assert_calls([["state", shards], ["event", 0]])
 
+        # The state after a gap. The client must not connect before the new daemon has its events.
+        self.client.send_signal(signal.SIGSTOP)
         self.daemon.kill()
-        start_and_interrupt()
+        start_with_state()
+        next_connection = proxy.connections + 1
+        self.client.send_signal(signal.SIGCONT)
+        proxy.wait_ended(next_connection)
+        proxy.heal()
         self.assert_calls([["state", shards], ["event", 0], ["state", shards]])
 
     def test_a_truncated_state_is_passed_on_and_reported(self) -> None:

@@ -10,7 +10,7 @@ use daemon::{Daemon, TIMEOUT, wait_until};
 use norikv_vizd_publisher::wire::{RaftEvt, VizEvent, raft_evt, viz_event::Event};
 use norikv_vizd_publisher::{Node, Publisher, now_ms};
 use tokio::time;
-use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
+use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 fn raft(shard: u32, kind: Option<raft_evt::Kind>) -> VizEvent {
     let event = Some(Event::Raft(RaftEvt { shard, term: 7, kind }));
@@ -33,14 +33,14 @@ fn reserve_port() -> tokio::net::TcpSocket {
     reserved
 }
 
-/// Writes a self-signed certificate for 127.0.0.1 to `cert.pem`, and its key to `key.pem`.
-fn create_certificate() -> Certificate {
+/// Writes a self-signed certificate for 127.0.0.1 and node-1 to `cert.pem`, and its key to `key.pem`. Returns both.
+fn create_certificate() -> [Vec<u8>; 2] {
     let folder = env!("CARGO_TARGET_TMPDIR");
-    let arguments = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=vizd -keyout key.pem \
-        -out cert.pem -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE";
+    let arguments = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=node-1 \
+        -keyout key.pem -out cert.pem -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE";
     let output = Command::new("openssl").args(arguments.split(' ')).current_dir(folder).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    Certificate::from_pem(std::fs::read(format!("{folder}/cert.pem")).unwrap())
+    ["cert.pem", "key.pem"].map(|name| std::fs::read(format!("{folder}/{name}")).unwrap())
 }
 
 fn assert_is_told(advice: &str, endpoint: Endpoint) {
@@ -84,11 +84,16 @@ async fn a_node_at_the_http_port_or_with_needless_tls_is_told_so() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl, and twistd with norikv-vizd in the PATH"]
 async fn a_node_without_tls_or_without_a_certificate_is_told_so() {
-    let trust = ClientTlsConfig::new().ca_certificate(create_certificate());
+    let [cert, key] = create_certificate();
+    let trust = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&cert));
     let daemon = Daemon::start_with(0, &["--tls-cert=cert.pem", "--tls-key=key.pem", "--tls-client-ca=cert.pem"]);
     assert_is_told("; if the daemon uses TLS", endpoint("http", daemon.grpc_port));
-    let without_certificate = endpoint("https", daemon.grpc_port).tls_config(trust).unwrap();
+    let without_certificate = endpoint("https", daemon.grpc_port).tls_config(trust.clone()).unwrap();
     assert_is_told("; if the daemon requires a client certificate", without_certificate);
+
+    let as_advised = endpoint("https", daemon.grpc_port).tls_config(trust.identity(Identity::from_pem(cert, key)));
+    let publisher = Publisher::start(as_advised.unwrap(), None, node(), 1_000);
+    wait_until("it is connected", || publisher.stats().connected);
 }
 
 #[tokio::test(flavor = "multi_thread")]
