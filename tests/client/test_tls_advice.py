@@ -5,8 +5,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from tests.docs import ROOT
 from tests.support.certificates import Authority
+from tests.support.paths import ROOT
 from tests.support.ports import reserved_port
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import Daemon

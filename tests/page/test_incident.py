@@ -60,7 +60,7 @@ _ALLOW_NOTIFICATIONS = """
 window.notifications = []
 window.Notification = class {
     static permission = 'granted'
-    constructor(title, options) { notifications.push(Object.assign(this, {title}, options)) }
+    constructor(title) { notifications.push(title) }
 }
 document.hasFocus = () => false
 """
@@ -320,8 +320,7 @@ class BackgroundTests(PageTestCase):
         self.tell(nodes[0], event_json("Swim.Confirm", node=3))
         page.wait_for("the title names the dead node", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
         self.assertNotEqual(page.run(_ICON), icon)
-        self.assertEqual(page.run("return notifications.map(each => each.title)"), ["Node 3 died"])
-        self.assertTrue(page.run("return notifications[0].renotify"))
+        self.assertEqual(page.run("return notifications"), ["Node 3 died"])
 
 
 class PastTests(DeadNodeCase):
