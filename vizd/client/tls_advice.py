@@ -6,7 +6,7 @@ the socket was closed, or that the answer to its handshake was not TLS.
 
 from typing import TYPE_CHECKING, NamedTuple
 
-# gRPC loads slowly, and ``vizctl`` imports this module for each command.
+# gRPC loads slowly, and ``vizctl`` imports this module before it knows whether it needs gRPC.
 if TYPE_CHECKING:
     import grpc
 
@@ -38,7 +38,7 @@ class TlsTerms(NamedTuple):
 
 
 PUBLISHER_TERMS = TlsTerms(
-    to_use_tls="pass credentials=tls_credentials(ca)",
+    to_use_tls="pass credentials=tls_credentials(Path(CA_FILE))",
     to_use_no_tls="pass no credentials",
     to_present_certificate="pass tls_credentials a cert that its --tls-client-ca has signed, and the key",
 )
