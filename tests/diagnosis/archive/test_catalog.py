@@ -25,3 +25,11 @@ class CatalogTests(SynchronousTestCase):
         self.assertEqual(catalog.to_delete(before_ms=0, max_bytes=19), ["a", "b"])
         catalog.MAX_ENTRIES = 2
         self.assertEqual(catalog.to_delete(before_ms=0, max_bytes=30), ["a"])
+
+    def test_an_entry_that_does_not_fit_displaces_no_older_one(self) -> None:
+        catalog = Catalog(LoggedCluster().folds.incidents)
+        catalog.usage = {"old": Usage(saved_ms=1, size_bytes=10), "large": Usage(saved_ms=2, size_bytes=100)}
+        self.assertEqual(catalog.to_delete(before_ms=0, max_bytes=99), ["large"])
+        self.assertEqual(catalog.to_delete(before_ms=0, max_bytes=100), ["old"])
+        catalog.usage["new"] = Usage(saved_ms=3, size_bytes=10)
+        self.assertEqual(catalog.to_delete(before_ms=0, max_bytes=100), ["large"])

@@ -186,19 +186,22 @@ class Catalog:
     def to_delete(self, before_ms: int, max_bytes: int) -> list[str]:
         """Return the names of the entries to delete, the oldest first.
 
-        These are all that were last saved before ``before_ms``, and as many more as exceed ``max_bytes`` or
-        ``MAX_ENTRIES``.
+        An entry stays if it was last saved at ``before_ms`` or later, and fits into ``max_bytes`` and ``MAX_ENTRIES``
+        beside the newer ones that stay. So a large entry that has to be deleted displaces no older one.
         """
         names: list[str] = []
-        size_bytes = self.size_bytes
+        kept_bytes = 0
+        kept_count = 0
         oldest_first = sorted(self.usage, key=lambda name: self.usage[name])
-        for name in oldest_first:
+        for name in reversed(oldest_first):
             usage = self.usage[name]
-            is_too_much = size_bytes > max_bytes or len(self.usage) - len(names) > self.MAX_ENTRIES
-            if usage.saved_ms >= before_ms and not is_too_much:
-                break
-            names.append(name)
-            size_bytes -= usage.size_bytes
+            fits = kept_bytes + usage.size_bytes <= max_bytes and kept_count < self.MAX_ENTRIES
+            if fits and usage.saved_ms >= before_ms:
+                kept_bytes += usage.size_bytes
+                kept_count += 1
+            else:
+                names.append(name)
+        names.reverse()
         return names
 
 

@@ -180,7 +180,7 @@ class IncidentStore:
     # Deleting.
 
     async def delete_old(self, on_delete: Callable[[Entry], None]) -> None:
-        """Delete the incidents that are too old, and the oldest others while the archive is too large.
+        """Delete the incidents that are too old, and those that do not fit beside the newer ones.
 
         :param on_delete: is called with each entry when it leaves the catalog.
         """
