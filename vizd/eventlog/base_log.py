@@ -21,7 +21,7 @@ from vizd.eventlog.pages import SCANNED_PER_BLOCK
 from vizd.eventlog.segment import Segment, SegmentBoundaries
 from vizd.eventlog.window import START, Gap, PageLimits, Position, Window, WindowContents, WindowDraft
 
-__all__ = ["BaseLog", "Retention"]
+__all__ = ["BaseLog", "Retention", "TrimReason"]
 
 PLAIN_MS = 12_000
 """The windows of this time stay plain, so that live clients, which may lag by 10 s by default, decompress nothing."""
@@ -54,6 +54,8 @@ PAUSE_MS = 5_000
 MAX_SKIPPED_BLOCKS = PageLimits().scanned // SCANNED_PER_BLOCK
 """Blocks that ``stretch_before`` checks in one call: as many as a page does."""
 
+TrimReason = Literal["age", "size"]
+
 _seq_of = attrgetter("seq")
 
 
@@ -68,7 +70,12 @@ class Retention:
     max_age_ms: int
     max_bytes: int
 
-    def reason_to_trim(self, end_ms: int, newest_end_ms: int, memory_bytes: int) -> Literal["age", "size"] | None:
+    @property
+    def max_plain_bytes(self) -> int:
+        """The size above which plain windows are sealed, however new they are."""
+        return self.max_bytes // PLAIN_SHARE
+
+    def reason_to_trim(self, end_ms: int, newest_end_ms: int, memory_bytes: int) -> TrimReason | None:
         """Return why the oldest windows have to be trimmed; ``None``: the log keeps them.
 
         :param end_ms: when the last of these windows ended.
@@ -131,7 +138,7 @@ class BaseLog:
         self._boundaries = create_boundaries(max_bytes // MIN_SEGMENTS)
         self._segments: deque[Segment] = deque()
         self._older_bytes: int | None = None
-        """The size of all segments but the last, cached because a day has over a thousand; ``None``: out of date."""
+        """Caches ``_older_segments_bytes``, because a day has over a thousand segments; ``None``: out of date."""
         self._headers: list[BlockHeader] = []
         """The blocks of all segments in one list, for bisection."""
         self._plain: list[Window] = []
@@ -209,9 +216,15 @@ class BaseLog:
     @property
     def memory_bytes(self) -> int:
         newest_bytes = self._segments[-1].memory_bytes if self._segments else 0
+        return self._plain_bytes + self._boundaries.memory_bytes + self._older_segments_bytes + newest_bytes
+
+    @property
+    def _older_segments_bytes(self) -> int:
+        """The size of all segments but the last."""
         if self._older_bytes is None:
-            self._older_bytes = sum(segment.memory_bytes for segment in self._segments) - newest_bytes
-        return self._plain_bytes + self._boundaries.memory_bytes + self._older_bytes + newest_bytes
+            sizes = [segment.memory_bytes for segment in self._segments]
+            self._older_bytes = sum(sizes[:-1])
+        return self._older_bytes
 
     @property
     def uncompressed_bytes(self) -> int:
@@ -282,7 +295,7 @@ class BaseLog:
 
         :returns: how many windows fill the next block; ``None`` if they are too few or too new.
         """
-        if self._plain_bytes > self._retention.max_bytes // PLAIN_SHARE:
+        if self._plain_bytes > self._retention.max_plain_bytes:
             # The plain windows are too large, so only the newest one has to stay plain.
             max_windows = len(self._plain) - 1
             max_end_ms = self._head_ms
@@ -357,20 +370,20 @@ class BaseLog:
     def _trim(self) -> None:
         """Trim windows that are too old, and the oldest ones while the log is too large."""
         newest_end_ms = self._age_reference_ms()
-        memory_bytes = self.memory_bytes
         for _ in range(MAX_TRIMMED_AT_ONCE):
             if not self._segments:
                 break
-            segment = self._segments[0]
-            end_ms = segment.blocks[-1].after.end_ms or 0
-            reason = self._retention.reason_to_trim(end_ms, newest_end_ms, memory_bytes)
+            reason = self._reason_to_trim(self._segments[0].blocks[-1].after, newest_end_ms)
             if reason is None:
                 break
             self.is_trimmed_by_size = reason == "size"
             self._trim_segment()
-            memory_bytes -= segment.memory_bytes
         if not self._segments:
-            self._trim_plain(newest_end_ms, memory_bytes)
+            self._trim_plain(newest_end_ms)
+
+    def _reason_to_trim(self, until: Position, newest_end_ms: int) -> TrimReason | None:
+        """Return why the windows before ``until`` have to be trimmed; ``None``: the log keeps them."""
+        return self._retention.reason_to_trim(until.end_ms or 0, newest_end_ms, self.memory_bytes)
 
     def _age_reference_ms(self) -> int:
         """Return the time from which the age of windows is counted. The log on disk can hold it back."""
@@ -384,27 +397,19 @@ class BaseLog:
         del self._headers[: len(segment.blocks)]
         self._advance_oldest(segment.blocks[-1].after)
 
-    def _trim_segment_early(self) -> None:
-        """Trim the oldest segment before it is too old, unless it is the only one."""
-        if len(self._segments) > 1:
-            self.is_trimmed_by_size = True
-            self._trim_segment()
-
-    def _trim_plain(self, newest_end_ms: int, memory_bytes: int) -> None:
+    def _trim_plain(self, newest_end_ms: int) -> None:
         """Trim plain windows, in a log without blocks. The newest window always stays."""
-        count = 0
-        for window in self._plain[:-1]:
-            reason = self._retention.reason_to_trim(window.end_ms, newest_end_ms, memory_bytes)
+        while len(self._plain) > 1:
+            reason = self._reason_to_trim(self._plain[0].position, newest_end_ms)
             if reason is None:
                 break
             self.is_trimmed_by_size = reason == "size"
-            memory_bytes -= window.memory_bytes
+            window = self._plain.pop(0)
             self._plain_bytes -= window.memory_bytes
             self._trimmed_latest_ms = max(self._trimmed_latest_ms, window.end_ms)
             self._advance_oldest(window.position)
             self.tail = window.position
-            count += 1
-        del self._plain[:count]
+            self._boundaries.drop_before(self.tail)
 
     def _advance_oldest(self, position: Position) -> None:
         """Note that the windows before ``position`` have been trimmed."""

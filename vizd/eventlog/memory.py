@@ -38,7 +38,7 @@ class MemoryLog(BaseLog):
         max_bytes: int,
         epoch: bytes = bytes(EPOCH_BYTES),
         keyframe: Callable[[], Iterable[Any]] = tuple,
-        keyframe_class: type[Keyframe] = Keyframe,
+        create_keyframe: Callable[[Position, Iterable[Any]], Keyframe] = Keyframe,
     ) -> None:
         """
         :param origin: the name of this daemon, for the windows that it appends.
@@ -47,9 +47,9 @@ class MemoryLog(BaseLog):
         :param epoch: identifies the log. It must be random if clients receive positions.
         :param keyframe: returns the pieces of a keyframe at the head; by default none. It is called between two
             appends, so the listeners have processed all windows.
-        :param keyframe_class: is called with the head and these pieces.
+        :param create_keyframe: is called with the head and these pieces.
         """
-        create_boundaries = partial(SegmentBoundaries, keyframe, keyframe_class=keyframe_class)
+        create_boundaries = partial(SegmentBoundaries, keyframe, create_keyframe=create_keyframe)
         super().__init__(origin, max_age_ms, max_bytes, epoch, create_boundaries)
         self._unpacker = UnpackedCache()
 

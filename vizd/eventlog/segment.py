@@ -17,6 +17,8 @@ __all__ = ["Segment", "SegmentBoundaries"]
 
 PIECES_PER_APPEND = 4
 """Pieces of a keyframe that are made with each append. Making and compressing them takes well under 1 ms."""
+URGENT_PIECES = 32
+"""Pieces that one call of ``make_urgent_keyframe`` makes: all of a small cluster, in a few milliseconds."""
 
 
 class Segment:
@@ -80,25 +82,28 @@ class SegmentBoundaries:
     """Decides where segments start, and makes their keyframes.
 
     :ivar pending_keyframes: the keyframes at the boundaries that sealing has not reached yet, in order.
+    :ivar unfinished: the newest keyframe, while its pieces are being made.
+    :ivar has_keyframe_failed: the last attempt to make a keyframe has ended with an error.
     """
 
     def __init__(
         self,
         keyframe: Callable[[], Iterable[Any]],
         max_segment_bytes: int,
-        keyframe_class: type[Keyframe] = Keyframe,
+        create_keyframe: Callable[[Position, Iterable[Any]], Keyframe] = Keyframe,
     ) -> None:
         """
         :param keyframe: returns the pieces of a keyframe. It is called when the folds have processed the whole log.
             If a piece raises an error, the keyframe is left out. Logging that error is the task of the iterator.
         :param max_segment_bytes: the size at which a segment is full.
-        :param keyframe_class: is called with the head and the pieces.
+        :param create_keyframe: is called with the head and the pieces.
         """
         self._keyframe_pieces = keyframe
-        self._keyframe_class = keyframe_class
+        self._create_keyframe = create_keyframe
         self._max_segment_bytes = max_segment_bytes
         self.pending_keyframes = deque([BEGINNING])
-        self._unfinished: Keyframe | None = None
+        self.unfinished: Keyframe | None = None
+        self.has_keyframe_failed = False
         self._newest_boundary_ms: int | None = None
 
     @property
@@ -121,30 +126,44 @@ class SegmentBoundaries:
         :param current: the segment that is being filled; ``None`` if there is none.
         :param gap_ms: the time from ``head`` to the next window.
         """
-        self._continue_keyframe()
+        self._continue_keyframe(PIECES_PER_APPEND)
         if head.end_ms is None:
             # The log is empty, and ``BEGINNING`` is its boundary.
             return
-        if self._unfinished is not None:
+        if self.unfinished is not None:
             # One keyframe at a time: otherwise those of a large state would accumulate.
             return
         if self._newest_boundary_ms is None:
             self._newest_boundary_ms = head.end_ms
         if self._is_boundary_due(current, head.end_ms - self._newest_boundary_ms, gap_ms):
-            self._newest_boundary_ms = head.end_ms
-            self._unfinished = self._keyframe_class(head, self._keyframe_pieces())
-            self.pending_keyframes.append(self._unfinished)
+            self._set_boundary(head)
 
-    def _continue_keyframe(self) -> None:
-        if self._unfinished is None:
+    def make_urgent_keyframe(self, head: Position) -> None:
+        """Continue the unfinished keyframe, or else start one at ``head``, without waiting for an append.
+
+        The folds must have processed the whole log.
+        """
+        has_boundary = any(keyframe.position.seq == head.seq for keyframe in self.pending_keyframes)
+        if self.unfinished is None and not has_boundary:
+            self._set_boundary(head)
+        self._continue_keyframe(URGENT_PIECES)
+
+    def _set_boundary(self, head: Position) -> None:
+        self._newest_boundary_ms = head.end_ms
+        self.unfinished = self._create_keyframe(head, self._keyframe_pieces())
+        self.pending_keyframes.append(self.unfinished)
+
+    def _continue_keyframe(self, piece_count: int) -> None:
+        if self.unfinished is None:
             return
         try:
-            has_more = self._unfinished.make_pieces(PIECES_PER_APPEND)
+            has_more = self.unfinished.make_pieces(piece_count)
         except ValueError:
             # The iterator of the pieces has logged the error. Readers skip the keyframe, which now has ``has_failed``.
             has_more = False
         if not has_more:
-            self._unfinished = None
+            self.has_keyframe_failed = self.unfinished.has_failed
+            self.unfinished = None
 
     def _is_boundary_due(self, current: Segment | None, age_ms: int, gap_ms: int) -> bool:
         """Return whether a segment should start at the head.
@@ -171,10 +190,14 @@ class SegmentBoundaries:
 
     def start_segment(self, tail: Position) -> Segment | None:
         """If there is a boundary at ``tail``, move its keyframe into a new segment and return that; else ``None``."""
+        self.drop_before(tail)
         pending = self.pending_keyframes
-        # The windows after these boundaries were trimmed before they were sealed.
-        while pending and pending[0].position.seq < tail.seq:
-            pending.popleft()
         if pending and pending[0].position.seq == tail.seq:
             return Segment(pending.popleft())
         return None
+
+    def drop_before(self, tail: Position) -> None:
+        """Drop the boundaries before ``tail``. The windows after them were trimmed before they were sealed."""
+        pending = self.pending_keyframes
+        while pending and pending[0].position.seq < tail.seq:
+            pending.popleft()

@@ -1,4 +1,4 @@
-"""The reading half of the log on disk. ``DiskLog`` adds the writing half.
+"""The reading half of the log on disk. ``TrimmingDiskLog`` and ``DiskLog`` add the writing half.
 
 The headers of all blocks and the newest windows are in memory. Blocks and keyframes are read from the database in other
 threads, so the log can be trimmed while a read waits. A reader receives a gap for what is trimmed or damaged.

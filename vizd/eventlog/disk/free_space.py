@@ -26,7 +26,7 @@ class FreeSpace:
     If the filesystem has too little space, the database first releases its unused pages. If these are too few, the log
     has to be trimmed.
 
-    :ivar needs_trimming: at the last measurement, releasing all unused pages would not have freed enough.
+    :ivar missing_bytes: the space that was missing at the last measurement, even with all unused pages released.
     """
 
     def __init__(self, path: Path, min_free_bytes: int, monotonic: Callable[[], float]) -> None:
@@ -40,7 +40,7 @@ class FreeSpace:
         self._monotonic = monotonic
         self._measured_s = float("-inf")
         self._free_bytes = 0
-        self.needs_trimming = False
+        self.missing_bytes = 0
 
     @property
     def is_low(self) -> bool:
@@ -49,14 +49,18 @@ class FreeSpace:
 
     def measure_if_due(self, connection: sqlite3.Connection) -> bool:
         """Measure the space if it is low, or ``CHECK_EVERY_S`` has passed. Return whether it was measured now."""
-        now_s = self._monotonic()
-        if not self.is_low and now_s - self._measured_s < CHECK_EVERY_S:
+        if not self.is_low and self._monotonic() - self._measured_s < CHECK_EVERY_S:
             return False
-        self._measured_s = now_s
+        self.measure(connection)
+        return True
+
+    def measure(self, connection: sqlite3.Connection) -> None:
+        """Measure the space now. Within a transaction, its changes count."""
+        self._measured_s = self._monotonic()
         filesystem = os.statvfs(self._path)
         self._free_bytes = filesystem.f_bavail * filesystem.f_frsize
-        self.needs_trimming = self._free_bytes + self._unused_bytes(connection) < self._min_free_bytes
-        return True
+        available_bytes = self._free_bytes + self._unused_bytes(connection)
+        self.missing_bytes = max(0, self._min_free_bytes - available_bytes)
 
     def _unused_bytes(self, connection: sqlite3.Connection) -> int:
         """Return by how much the file of the database is larger than its data; negative if it has yet to grow."""
@@ -77,7 +81,7 @@ class FreeSpace:
             connection.execute("PRAGMA incremental_vacuum(1)").fetchall()
 
     def make_error(self) -> NoFreeSpace:
-        """Return the error to raise if the log needs trimming, but nothing is left to trim."""
+        """Return the error to raise if trimming can't free the missing space."""
         return NoFreeSpace(
             f"{self._free_bytes // _MIB} MiB are free on the filesystem of {self._path.parent}, but"
             f" {self._min_free_bytes // _MIB} MiB are required: free some disk space"

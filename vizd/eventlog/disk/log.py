@@ -21,19 +21,20 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
-from vizd.eventlog.disk.base_log import BaseDiskLog, StoredKeyframe
+from vizd.eventlog.disk.base_log import StoredKeyframe
 from vizd.eventlog.disk.contents import Contents
 from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_damage
 from vizd.eventlog.disk.free_space import MIN_FREE_BYTES, NoFreeSpace
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache
 from vizd.eventlog.disk.rows import add_kinds
 from vizd.eventlog.disk.store import Store
+from vizd.eventlog.disk.trimming import TrimmingDiskLog
 from vizd.eventlog.disk.waiting import WaitingWindows
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
-from vizd.eventlog.disk.writer import LogWriter, Sealing, WriteBatch, WriteResult
+from vizd.eventlog.disk.writer import Entry, LogWriter, Sealing, WriteBatch, WriteResult
 from vizd.eventlog.interfaces import ILog, IStalling, Stall
 from vizd.eventlog.keyframe import MultipartKeyframe
-from vizd.eventlog.segment import Segment, SegmentBoundaries
+from vizd.eventlog.segment import SegmentBoundaries
 from vizd.eventlog.stall_detector import StallDetector
 from vizd.eventlog.window import Window, WindowDraft
 
@@ -58,7 +59,7 @@ RETRY_S = 1.0
 
 
 @implementer(ILog, IStalling)
-class DiskLog(BaseDiskLog):
+class DiskLog(TrimmingDiskLog):
     """``ILog`` and ``IStalling`` on disk.
 
     :ivar write_error: why nothing can be written now; ``None`` if there is no error.
@@ -93,7 +94,7 @@ class DiskLog(BaseDiskLog):
         self._store = Store(directory)
         self._part_retention_ms = part_retention_ms
         contents = self._read_contents()
-        create_boundaries = partial(SegmentBoundaries, parts, keyframe_class=MultipartKeyframe)
+        create_boundaries = partial(SegmentBoundaries, parts, create_keyframe=MultipartKeyframe)
         super().__init__(origin, max_age_ms, max_bytes, self._store.epoch, create_boundaries)
         self._restore_contents(contents)
 
@@ -113,6 +114,8 @@ class DiskLog(BaseDiskLog):
         """The batch that is being written, or waits to be repeated."""
         self._deleted_seq = 0
         """The rows up to this window are deleted. This follows ``oldest`` with a delay."""
+        self._allowed_excess_bytes = max(0, self._plain_bytes - self._retention.max_plain_bytes)
+        """By how much the plain windows may still exceed their share, after a restart with a lower limit."""
 
     def _read_contents(self) -> Contents:
         """Read the stored log and report its damages."""
@@ -245,17 +248,25 @@ class DiskLog(BaseDiskLog):
         sealing = self._next_sealing()
         keyframe = self._unstored_keyframe()
         trim_seq = self.oldest.seq if self._has_rows_to_delete else 0
-        if not (self._waiting or sealing or keyframe or trim_seq):
+        # The next pieces of an urgent keyframe are made after each transaction, even after an empty one.
+        is_making_keyframe = self._boundaries.unfinished is not None and self._is_keyframe_urgent()
+        if not (self._waiting or sealing or keyframe or trim_seq or is_making_keyframe):
             return None
-        # Commit no more windows than are sealed at the same time. Otherwise plain windows would fill the memory.
-        max_windows = len(sealing.windows) if sealing else MAX_BATCH_WINDOWS
         return WriteBatch(
-            entries=self._waiting.oldest_entries(max_windows),
+            entries=self._next_entries(sealing),
             sealing=sealing,
             keyframe=keyframe,
             trim_seq=trim_seq,
-            is_fully_trimmed=not trim_seq and len(self._segments) <= 1,
+            trimmable_bytes=self._older_segments_bytes,
         )
+
+    def _next_entries(self, sealing: Sealing | None) -> list[Entry]:
+        """Return the waiting windows to commit with ``sealing``. More would fill the memory with plain windows."""
+        room_bytes = self._retention.max_plain_bytes + self._allowed_excess_bytes - self._plain_bytes
+        if sealing is None:
+            # Without a further window, the next block would never be full.
+            return self._waiting.oldest_entries(MAX_BATCH_WINDOWS, max(1, room_bytes))
+        return self._waiting.oldest_entries(len(sealing.windows), room_bytes + sealing.plain_bytes)
 
     def _next_sealing(self) -> Sealing | None:
         """Return the oldest plain windows, if they fill a block."""
@@ -281,24 +292,6 @@ class DiskLog(BaseDiskLog):
                 oldest_unstored = keyframe
         return oldest_unstored
 
-    def _age_reference_ms(self) -> int:
-        """Return the end of the head, or an earlier time if that keeps the newest stored keyframe from being trimmed.
-
-        After a long stop or a jump of the clock, all windows are too old at once. Without a keyframe, the next start
-        would lose what is known from before them, such as dead nodes and silences.
-        """
-        head_ms = self._head_ms
-        keyframes = self._keyframes_before(self.head)
-        # A keyframe is a ``MultipartKeyframe`` only until it is stored.
-        restartable = next((keyframe for keyframe in keyframes if not isinstance(keyframe, MultipartKeyframe)), None)
-        if restartable is None:
-            return head_ms
-        # The keyframe at the start of the log has no time of its own.
-        keyframe_ms = restartable.position.end_ms or self.oldest_start_ms or head_ms
-        # The next keyframe can take a whole segment. If the retention time is shorter, trimming must not wait for it.
-        keyframe_kept_ms = max(self._retention.max_age_ms, Segment.MAX_AGE_MS)
-        return min(head_ms, keyframe_ms + keyframe_kept_ms)
-
     # The results of transactions.
 
     def _handle_result(self, batch: WriteBatch, result: WriteResult) -> None:
@@ -308,6 +301,9 @@ class DiskLog(BaseDiskLog):
         if result.header is not None:
             self._prepare_segment()
             self._add_block(result.header)
+        if batch.sealing is not None:
+            # Half of the freed memory reduces the excess. The other half is for new windows, so that acks continue.
+            self._allowed_excess_bytes = max(0, self._allowed_excess_bytes - batch.sealing.plain_bytes // 2)
         if batch.keyframe is not None:
             # This releases the memory of its pieces.
             self._replace_keyframe(batch.keyframe, StoredKeyframe(batch.keyframe.position, result.keyframe_bytes))
@@ -319,8 +315,10 @@ class DiskLog(BaseDiskLog):
             # ``_add_committed_window`` has not trimmed, but a new block or keyframe may allow it.
             self._trim()
         # Deleting the rows that are already trimmed may free enough space, so that is done first.
-        if result.needs_space and result.has_deleted_all and not self._has_rows_to_delete:
-            self._trim_segment_early()
+        if not self._has_rows_to_delete:
+            self._trim_for_space(result.missing_bytes)
+        if self._is_keyframe_urgent() and self._unstored_keyframe() is None:
+            self._boundaries.make_urgent_keyframe(self.head)
         self._write_next_batch()
 
     def _end_stall(self) -> None:

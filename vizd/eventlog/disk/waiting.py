@@ -43,9 +43,18 @@ class WaitingWindows:
         self.memory_bytes += window.memory_bytes
         self._latest_ms = max(self._latest_ms, window.end_ms)
 
-    def oldest_entries(self, max_count: int) -> list[Entry]:
-        """Return the oldest windows, in the form that the writer needs. They stay in the queue."""
-        return list(islice(self._entries, max_count))
+    def oldest_entries(self, max_count: int, room_bytes: int) -> list[Entry]:
+        """Return the oldest windows, in the form that the writer needs. They stay in the queue.
+
+        :param room_bytes: the result ends with the window that fills this much memory.
+        """
+        entries = []
+        for entry in islice(self._entries, max_count):
+            if room_bytes <= 0:
+                break
+            entries.append(entry)
+            room_bytes -= entry.window.memory_bytes
+        return entries
 
     def pop_oldest(self) -> Window:
         """Remove the oldest window, and return it."""

@@ -56,6 +56,11 @@ class Sealing:
     latest_before_ms: int
     windows: Sequence[Window]
 
+    @property
+    def plain_bytes(self) -> int:
+        """The memory that the windows take until they are sealed."""
+        return sum(window.memory_bytes for window in self.windows)
+
 
 @dataclass(frozen=True, slots=True)
 class WriteBatch:
@@ -65,14 +70,14 @@ class WriteBatch:
     :ivar sealing: a block to add.
     :ivar keyframe: a keyframe to add. All its pieces are made.
     :ivar trim_seq: windows up to this seq are deleted, up to ``MAX_TRIMMED_ROWS`` rows at a time; 0: none.
-    :ivar is_fully_trimmed: nothing more can be trimmed, however little space is free.
+    :ivar trimmable_bytes: the estimated space that further trimming can free.
     """
 
     entries: Sequence[Entry] = ()
     sealing: Sealing | None = None
     keyframe: MultipartKeyframe | None = None
     trim_seq: int = 0
-    is_fully_trimmed: bool = False
+    trimmable_bytes: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,13 +87,13 @@ class WriteResult:
     :ivar header: of the new block; ``None`` if nothing was sealed.
     :ivar keyframe_bytes: the size of the keyframe, without parts that the next keyframe replaces.
     :ivar has_deleted_all: all blocks up to ``trim_seq`` of the batch are deleted.
-    :ivar needs_space: the free space was measured for this batch, and only trimming the log can make it sufficient.
+    :ivar missing_bytes: ``FreeSpace.missing_bytes`` if it was measured for this batch; else 0.
     """
 
     header: BlockHeader | None
     keyframe_bytes: int
     has_deleted_all: bool
-    needs_space: bool
+    missing_bytes: int
 
 
 class LogWriter:
@@ -114,10 +119,11 @@ class LogWriter:
 
         :raises sqlite3.Error: the transaction failed.
         :raises OSError: the free space can't be measured.
-        :raises NoFreeSpace: there is too little free space, and nothing is left to trim.
+        :raises NoFreeSpace: there is too little free space, and trimming can't free enough.
         """
         was_measured = self._free_space.measure_if_due(self._connection)
-        if self._free_space.needs_trimming and batch.is_fully_trimmed:
+        # Rows that are already trimmed are deleted in any case, which may free enough.
+        if self._free_space.missing_bytes > batch.trimmable_bytes and not batch.trim_seq:
             raise self._free_space.make_error()
 
         with self._transaction():
@@ -127,12 +133,16 @@ class LogWriter:
             keyframe_bytes = self._write_keyframe(batch.keyframe) if batch.keyframe else 0
             has_deleted_all = self._trim(batch.trim_seq)
             self._free_space.release_pages(self._connection)
+            if batch.trim_seq and self._free_space.missing_bytes:
+                # Otherwise one more segment would be trimmed for the space that has just become free.
+                self._free_space.measure(self._connection)
+                was_measured = True
 
         return WriteResult(
             header=header,
             keyframe_bytes=keyframe_bytes,
             has_deleted_all=has_deleted_all,
-            needs_space=was_measured and self._free_space.needs_trimming,
+            missing_bytes=self._free_space.missing_bytes if was_measured else 0,
         )
 
     @contextmanager

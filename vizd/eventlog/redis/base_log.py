@@ -47,7 +47,7 @@ class BaseRedisLog(MemoryLog):
             max_bytes,
             epoch=starting_point.epoch,
             keyframe=self._keyframe_pieces,
-            keyframe_class=MultipartKeyframe,
+            create_keyframe=MultipartKeyframe,
         )
         position = starting_point.position
         self._parts = parts
