@@ -1,5 +1,6 @@
 """Drafts, marks and messages for tests of the log."""
 
+import random
 from collections.abc import Sequence
 
 from vizd.eventlog.marks import PublisherId, PublisherMark
@@ -26,6 +27,13 @@ def draft(
     facet = _FACETS.facet_of(KINDS[kind], (1,), None)
     fragments = [f'{{"ts":{opened_ms},"is":{number}}}'.encode() for number in range(events)]
     return WindowDraft(opened_ms, length_ms, [facet] * events, fragments, marks)
+
+
+def sized_draft(opened_ms: int, plain_bytes: int, stored_bytes: int, length_ms: int = 50) -> WindowDraft:
+    """Return a draft with one event that has about these sizes before and after its compression."""
+    noise = random.Random(opened_ms).randbytes(stored_bytes).hex().encode()
+    fragment = b'{"ts":%d,"is":"%s"}' % (opened_ms, noise.ljust(plain_bytes))
+    return WindowDraft(opened_ms, length_ms, [_FACETS.facet_of(KINDS[0], (1,), None)], [fragment], ())
 
 
 def mark(last_seq: int, events: int = 1, publisher: PublisherId = PUBLISHER) -> PublisherMark:

@@ -130,12 +130,16 @@ class LogMachine(RuleBasedStateMachine):
             seq = len(self.model) + 1
             fragments = [b'{"ts":%d,"is":%d}' % (seq, number) for number in range(len(facets))]
             given = WindowDraft(self.clock_ms, length_ms, facets, fragments, [mark(last_seq, len(facets))])
-            start_ms = max(self.clock_ms, self.model[-1].start_ms + 1) if self.model else self.clock_ms
-            end_ms = start_ms + max(length_ms, 1)
             before_bytes = self.log.memory_bytes
-            self.log.append(given)
-            self.model.append(Past(start_ms, end_ms, given, self.position(seq - 1).total_events))
+            self.append_to_both(given)
             self.check_what_was_trimmed(before_bytes)
+
+    def append_to_both(self, given: WindowDraft) -> None:
+        """Append a window to the log and to the model."""
+        start_ms = max(given.opened_ms, self.model[-1].start_ms + 1) if self.model else given.opened_ms
+        end_ms = start_ms + max(given.length_ms, 1)
+        self.log.append(given)
+        self.model.append(Past(start_ms, end_ms, given, self.position(len(self.model)).total_events))
 
     def check_what_was_trimmed(self, before_bytes: int) -> None:
         before, self.trimmed = self.trimmed, self.log.oldest.seq

@@ -2,5 +2,5 @@
 
 ``log`` has the class that the daemon uses. It writes through ``writer`` and reads through ``reader``, both in threads.
 ``store`` owns the directory: at the start it reads the ``contents`` of the database, after a ``repair`` if necessary.
-``rows`` defines the stored format.
+``rows`` defines the stored format, and ``trimming`` decides what is deleted.
 """

@@ -114,7 +114,7 @@ class DiskLog(TrimmingDiskLog):
         """The batch that is being written, or waits to be repeated."""
         self._deleted_seq = 0
         """The rows up to this window are deleted. This follows ``oldest`` with a delay."""
-        self._allowed_excess_bytes = max(0, self._plain_bytes - self._retention.max_plain_bytes)
+        self._allowed_excess_bytes = self._plain_excess_bytes
         """By how much the plain windows may still exceed their share, after a restart with a lower limit."""
 
     def _read_contents(self) -> Contents:
@@ -301,9 +301,6 @@ class DiskLog(TrimmingDiskLog):
         if result.header is not None:
             self._prepare_segment()
             self._add_block(result.header)
-        if batch.sealing is not None:
-            # Half of the freed memory reduces the excess. The other half is for new windows, so that acks continue.
-            self._allowed_excess_bytes = max(0, self._allowed_excess_bytes - batch.sealing.plain_bytes // 2)
         if batch.keyframe is not None:
             # This releases the memory of its pieces.
             self._replace_keyframe(batch.keyframe, StoredKeyframe(batch.keyframe.position, result.keyframe_bytes))
@@ -319,7 +316,14 @@ class DiskLog(TrimmingDiskLog):
             self._trim_for_space(result.missing_bytes)
         if self._is_keyframe_urgent() and self._unstored_keyframe() is None:
             self._boundaries.make_urgent_keyframe(self.head)
+        self._reduce_allowed_excess(batch.sealing)
         self._write_next_batch()
+
+    def _reduce_allowed_excess(self, sealing: Sealing | None) -> None:
+        """Subtract half of the sealed memory. The other half is for new windows, so that acks continue."""
+        sealed_bytes = sealing.plain_bytes if sealing else 0
+        remaining_bytes = max(0, self._allowed_excess_bytes - sealed_bytes // 2)
+        self._allowed_excess_bytes = min(remaining_bytes, self._plain_excess_bytes)
 
     def _end_stall(self) -> None:
         """Note a successful transaction. If it ends a stall, all windows that were appended until now are late."""

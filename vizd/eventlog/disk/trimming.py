@@ -59,11 +59,15 @@ class TrimmingDiskLog(BaseDiskLog):
             return None
         return reason
 
+    @property
+    def _plain_excess_bytes(self) -> int:
+        """By how much the plain windows exceed their share of the limit."""
+        return max(0, self._plain_bytes - self._retention.max_plain_bytes)
+
     def _counted_bytes(self) -> int:
         """Return the size of the log, without the plain windows beyond their share if these are about to be sealed."""
-        excess_bytes = self._plain_bytes - self._retention.max_plain_bytes
-        if excess_bytes > 0 and self._count_next_block() is not None:
-            return self.memory_bytes - excess_bytes
+        if self._plain_excess_bytes and self._count_next_block() is not None:
+            return self.memory_bytes - self._plain_excess_bytes
         return self.memory_bytes
 
     def _is_keyframe_urgent(self) -> bool:
