@@ -116,12 +116,14 @@ class Folds:
     :ivar publishers: which events of each publisher are stored, for one that reconnects after a restart.
     :ivar silences: the silences of operators.
     :ivar failed_ms: the end of the last window that a fold could not process; ``None``: there was none.
+    :ivar lacks_state: the folds have started in the middle of the log, without its state or its verdicts.
     """
 
     def __init__(self, settings: Settings) -> None:
         thresholds = settings.thresholds
         self.settings = settings
         self.failed_ms: int | None = None
+        self.lacks_state = False
         self.projection = self.new_projection()
         self.coverage = Coverage()
         self.timeline = Timeline(self.coverage, is_member=self._is_member, disk_lasts_s=self._disk_lasts_s)
@@ -271,7 +273,7 @@ class Folds:
     ) -> None:
         """Restore a keyframe. Call it before the first window is folded and before the projection is used.
 
-        A part that cannot be read is empty at ``position``, and this is logged.
+        A part that cannot be read is empty at ``position``, and this is logged. It can set ``lacks_state``.
 
         :param position: the position of the keyframe.
         :param newest: returns the pieces of a part; they raise ``ValueError`` if they cannot be read. The keyframe of
@@ -282,14 +284,11 @@ class Folds:
         """
         try_part = partial(_try_to_restore, position)
         if not try_part(STATE, lambda: self._restore_projection(newest)):
-            # The old projection may be half restored. The new one tells its readers that it lacks events.
-            self.projection = self.new_projection()
-            self.projection.restore_position(
-                position, position.end_ms or 0, is_permanently_truncated=True, newest_missing_gauge_ms=None
-            )
+            self._start_without_state(position)
         try_part(_COVERAGE, lambda: self.coverage.restore(newest(_COVERAGE)))
         try_part(_TIMELINE, lambda: self.timeline.restore(newest(_TIMELINE)))
-        try_part(_INSIGHT, lambda: self._restore_insight(newest))
+        if not try_part(_INSIGHT, lambda: self._restore_insight(newest)):
+            self.lacks_state = True
         try_part(_PUBLISHERS, lambda: self.publishers.restore(newest(_PUBLISHERS)))
         try_part(_SILENCES, lambda: self.silences.restore(_optional_part(newest, _SILENCES)))
         try_part(_AVAILABILITY, lambda: self.availability.restore(_optional_part(newest, _AVAILABILITY)))
@@ -300,6 +299,25 @@ class Folds:
         # Last, because incidents are made from the findings and the timeline if the keyframe has none, or damaged ones.
         if not try_part(_INCIDENTS, lambda: self._restore_incidents(newest)):
             self.incidents.restore(())
+
+    def start_without_keyframe(self, position: Position) -> None:
+        """Start empty at the oldest position of a trimmed log, instead of ``restore``, and log a warning."""
+        _logger.warn(
+            "the log has no usable keyframe, and its windows up to {seq} are deleted: this daemon does not know the"
+            " silences, verdicts and open incidents of that time; it asks each node that connects to restate",
+            seq=position.seq,
+        )
+        self._start_without_state(position)
+        self.storage.restore((), position.end_ms or 0)
+        self.incidents.restore(())
+
+    def _start_without_state(self, position: Position) -> None:
+        self.lacks_state = True
+        # The old projection may be half restored. The new one tells its readers that it lacks events.
+        self.projection = self.new_projection()
+        self.projection.restore_position(
+            position, position.end_ms or 0, is_permanently_truncated=True, newest_missing_gauge_ms=None
+        )
 
     def _restore_projection(self, newest: _PartReader) -> None:
         # ``restore_projection`` works in steps, for callers that must not block. Here all steps run at once.

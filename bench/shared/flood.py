@@ -90,7 +90,7 @@ def flood(server: RedisServer, events: int, windows: int) -> None:
         keys = (LOG, STREAM, OWNERS, daemon_key(origin))
         return [
             _command(
-                "EVALSHA", script, len(keys), *keys, EPOCH, origin, number, START_MS, TICK_MS, count, LEAST_ID, 0,
+                "EVALSHA", script, len(keys), *keys, EPOCH, origin, number, START_MS, TICK_MS, count, LEAST_ID, 0, 0,
                 window, daemon, token,
             )
             for number, (count, window) in enumerate(islice(cycle(made), windows), 1)

@@ -1,6 +1,8 @@
 """Tests of ``vizd.daemon.log_service``: a daemon restores what an earlier one has stored in its directory."""
 
 import random
+import sqlite3
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -16,9 +18,10 @@ from tests.support.events.decoded import draft, elected, stepped_down
 from tests.support.folds.restored import answers
 from tests.support.folds.strategies import LOUD, SPICES, Step, WindowWriter, spiced, steps
 from tests.support.folds.windows import mark
+from tests.support.log_lines import logged
 from tests.support.search import examples, given
 from vizd.config.options import Config
-from vizd.daemon.log_service import open_log
+from vizd.daemon.log_service import known_publishers, open_log
 from vizd.eventlog import segment
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.marks import PublisherMark, SilenceRequest
@@ -67,6 +70,35 @@ class RestartTests(SynchronousTestCase):
         log = run(4 * HOUR_MS, 100)
         self.assertEqual(log.oldest_start_ms, 4 * HOUR_MS, "the old windows are trimmed after the next keyframe")
         run(4 * HOUR_MS + 10_000, 1)
+
+    def restart_after(self, statement: str) -> tuple[list[bool], list[str]]:
+        """Write a trimmed log, change it with SQL, and open it. Return who has to restate, and the log lines."""
+        directory = Path(self.mktemp())
+        log, folds = self.open(directory, buffer_minutes=1)
+        folds.subscribe_to(log)
+        log._start(InlineWorker(), [InlineWorker()])
+        for number in range(30):
+            log.append(WindowDraft(5_000 * number, 5_000, [], [], [mark(1)]))
+        now(log.close())
+        with closing(sqlite3.connect(directory / "log.sqlite3", isolation_level=None)) as database:
+            database.execute(statement)
+        with logged() as lines:
+            log, folds = self.open(directory, buffer_minutes=1)
+        now(log.close())
+        return [known.restate for known in known_publishers(folds.publishers)], [text for _, text in lines]
+
+    def test_with_a_keyframe_no_node_has_to_restate(self) -> None:
+        self.assertEqual(self.restart_after("VACUUM"), ([False], []))
+
+    def test_without_a_keyframe_it_warns_once_and_the_nodes_have_to_restate(self) -> None:
+        restating, [warning] = self.restart_after("DELETE FROM keyframes")
+        self.assertEqual(restating, [True])
+        self.assertRegex(warning, "no usable keyframe.*silences")
+
+    def test_with_a_damaged_state_or_damaged_verdicts_the_nodes_have_to_restate(self) -> None:
+        for part in ("state", "insight"):
+            restating, _ = self.restart_after(f"UPDATE keyframes SET pieces = zeroblob(9) WHERE part = '{part}'")
+            self.assertEqual(restating, [True], part)
 
     @examples(10)
     @given(steps(LOUD, max_size=30), st.lists(SPICES, min_size=1, max_size=5), st.integers(), st.sampled_from([1, 60]))

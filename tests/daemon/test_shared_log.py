@@ -7,6 +7,7 @@ from twisted.internet import reactor
 from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import deferLater
 from twisted.internet.threads import deferToThread
+from twisted.logger import LogLevel
 from twisted.trial.unittest import TestCase
 
 from tests.support.events.decoded import fsyncs, window_event
@@ -16,9 +17,10 @@ from tests.support.processes.redis_server import RedisServer
 from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
 from vizd.daemon import shared_log as shared_module
+from vizd.daemon.log_service import known_publishers
 from vizd.daemon.shared_log import SharedLog, open_shared_log
 from vizd.eventlog.marks import PublisherId, PublisherMark
-from vizd.eventlog.redis import keyframes, startup
+from vizd.eventlog.redis import keyframe_schedule, startup
 from vizd.eventlog.redis.scripts import KEYFRAMES
 from vizd.eventlog.window import WindowDraft
 from vizd.service import Vizd
@@ -71,6 +73,7 @@ class LateTests(TestCase):
         self.assertEqual(late.log.head, first.log.head)
         self.assertEqual(view_contents(late.folds.projection.view()), view_contents(first.folds.projection.view()))
         self.assertIn("LeaderElected", repr(view_contents(late.folds.projection.view())))
+        self.assertEqual([known.restate for known in known_publishers(late.folds.publishers)], [False])
         self.assertEqual(dict(late.folds.publishers), dict(first.folds.publishers))
         self.assertEqual(
             [each.fields(str) for each in late.folds.insight.open_findings()],
@@ -94,7 +97,7 @@ class LateTests(TestCase):
         )
 
     async def test_the_first_windows_after_a_long_stop_do_not_trim_the_newest_keyframe(self) -> None:
-        self.patch(keyframes, "BYTES_PER_S", 1)  # Five minutes between keyframes, as with a large cluster.
+        self.patch(keyframe_schedule, "BYTES_PER_S", 1)  # Five minutes between keyframes, as with a large cluster.
         await (await self.written("60")).log.close()
         first = await self.opened("60")
         for second in (86_400, 86_401):
@@ -114,10 +117,32 @@ class LateTests(TestCase):
         self.assertNotIn("another log", texts)
         self.assertEqual(reason, "Redis answers, but this daemon has started without its log")
 
-    async def test_without_a_keyframe_the_state_is_truncated(self) -> None:
-        await self.written()
+    async def write_without_keyframe(self) -> None:
+        """Leave a trimmed log without a keyframe, and no daemon that could store one."""
+        await (await self.written()).log.close()
         self.server.ask("DEL", KEYFRAMES)
         self.server.ask("XTRIM", "{norikv-vizd}:stream", "MAXLEN", "50")
+
+    async def test_without_a_keyframe_it_warns_once_and_a_node_has_to_restate_once(self) -> None:
+        await self.write_without_keyframe()
+        with logged() as lines:
+            late = await self.opened()
+        [warning] = [text for level, text in lines if level == LogLevel.warn]
+        self.assertRegex(warning, "no usable keyframe.* up to 550 .*silences")
+        [known] = known_publishers(late.folds.publishers)
+        self.assertTrue(known.restate)
+
+        await late.log.nodes.claim(1)
+        seq = known.stored_through + 1
+        facet, fragment = window_event("Raft.LeaderElected", shard=4, term=9, node=1)
+        mark = PublisherMark(NODE, seq, seq, events=1, restated=True)
+        late.log.append(WindowDraft(START_MS + 600_000, 50, [facet], [fragment], [mark]))
+        await late.log.flush()
+        [known] = known_publishers(late.folds.publishers)
+        self.assertFalse(known.restate)
+
+    async def test_without_a_keyframe_the_state_is_truncated(self) -> None:
+        await self.write_without_keyframe()
         late = await self.opened()
         self.assertTrue(late.folds.projection.view().truncated)
         self.assertNotIn("LeaderElected", repr(view_contents(late.folds.projection.view())))

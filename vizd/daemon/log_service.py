@@ -81,9 +81,10 @@ def open_log(
 def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
     """Restore the folds from the newest keyframe of the log, and give them the windows after it."""
     with log.open_restored_history() as history:
-        has_keyframe = history.position.seq > 0
-        if has_keyframe:
+        if history.has_keyframe:
             folds.restore(history.position, history.newest_pieces, history.pieces_by_keyframe)
+        elif history.position.seq:
+            folds.start_without_keyframe(history.position)
         # The folds must not be trimmed earlier than they were before the restart: a finding could close, and open again
         # as a new one. So only the windows after the log's last trim tell the folds where the log now starts.
         trimmed_at_ms = (log.oldest.end_ms or 0) + max_age_ms
@@ -92,6 +93,8 @@ def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
             folds.fold(window, oldest_ms)
     if log.oldest_start_ms is not None:
         folds.try_to_trim(log.oldest_start_ms)
+    if folds.lacks_state:
+        folds.publishers.require_restating()
 
 
 def known_publishers(publishers: StoredPublishers, node: int | None = None) -> Iterator[KnownPublisher]:
@@ -108,6 +111,7 @@ def known_publishers(publishers: StoredPublishers, node: int | None = None) -> I
                 accounted_through=stored.accounted_through,
                 given_up=stored.given_up,
                 fenced=stored.fenced,
+                restate=publishers.has_to_restate(publisher),
             )
 
 

@@ -79,6 +79,8 @@ async def open_shared_log(
             _logger.warn("{why}: restarting with the current log", why=error)
             await deferLater(reactor, RETRY_S)
         else:
+            if shared.folds.lacks_state:
+                shared.folds.publishers.require_restating()
             return shared
 
 
@@ -135,8 +137,9 @@ def _create_shared_log(
         # A log on disk also has older keyframes. Here there is only this one.
         return [starting_point.pieces(part)]
 
-    has_keyframe = starting_point.position.seq > 0
-    if has_keyframe:
+    if starting_point.lacks_state:
+        folds.start_without_keyframe(starting_point.position)
+    elif starting_point.parts:
         folds.restore(starting_point.position, starting_point.pieces, pieces_by_keyframe)
 
     def keyframe_parts(whole: bool) -> Iterable[tuple[str, bytes]]:

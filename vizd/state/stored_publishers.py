@@ -55,6 +55,8 @@ class StoredPublishers:
         self._known: CopiedDict[PublisherId, StoredPublisher] = CopiedDict(tuple[PublisherId, StoredPublisher])
         self._newest_processes: dict[Identity, PublisherId] = {}
         """The newest process of each identity."""
+        self._to_restate: set[PublisherId] = set()
+        """Keyframes do not store this."""
 
     def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
         """Iterate over all incarnations, in the order in which they connected."""
@@ -67,6 +69,14 @@ class StoredPublishers:
     def real_nodes(self) -> set[int]:
         """Return the numbers under which real nodes, or watchers in their names, have published."""
         return {publisher.node for publisher in self._known if publisher.is_real_node}
+
+    def require_restating(self) -> None:
+        """Note that the daemon lacks earlier events of all incarnations that are known now."""
+        self._to_restate = set(self._known)
+
+    def has_to_restate(self, publisher: PublisherId) -> bool:
+        """Return whether ``require_restating`` has included an incarnation, and it has not restated since."""
+        return publisher in self._to_restate
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
@@ -84,6 +94,8 @@ class StoredPublishers:
             self._known[publisher] = self._known.pop(publisher)
             self._set_newest_process(publisher, stored)
 
+        if mark.restated:
+            self._to_restate.discard(publisher)
         if mark.lost:
             # Events that the process has given up are lost too, but have never had a seq.
             newly_given_up = max(0, mark.given_up - stored.given_up)

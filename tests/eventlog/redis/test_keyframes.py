@@ -9,7 +9,8 @@ from tests.support.eventlog.redis import Logs
 from tests.support.processes.redis_server import RedisServer
 from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.keyframe import STATE, MultipartKeyframe
-from vizd.eventlog.redis.keyframes import MAX_SHARED_BYTES, MIN_INTERVAL_MS
+from vizd.eventlog.redis.keyframe_schedule import MIN_INTERVAL_MS
+from vizd.eventlog.redis.keyframe_uploader import MAX_SHARED_BYTES
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, LOG, PRUNE_KEYFRAMES
 from vizd.eventlog.window import START
 from vizd.eventlog.zstd import decompress

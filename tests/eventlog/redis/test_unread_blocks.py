@@ -13,7 +13,7 @@ from tests.support.eventlog.drafts import mark
 from tests.support.eventlog.redis import Logs, lose_newest, reactor
 from tests.support.eventlog.state_machine import ALIVE, FSYNC, HEAT, Wanted
 from vizd.eventlog.block import FacetTable
-from vizd.eventlog.redis import keyframes, unread_blocks
+from vizd.eventlog.redis import keyframe_uploader, unread_blocks
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.keyframes import read_names
@@ -128,8 +128,8 @@ class UnreadTests(Logs):
 
     async def test_if_the_newest_keyframe_is_damaged_it_starts_at_the_one_before(self) -> None:
         server = self.redis()
-        await self.write_history(server.url)
-        await self.opened(server.url, nodes=())
+        writer = await self.write_history(server.url)
+        reader = await self.opened(server.url, nodes=())
         newest = self.beginning.position.seq
         names = [name for name in server.ask("HKEYS", FOLDS).split("\n") if name]
         self.assertEqual(len(names), 2)
@@ -138,6 +138,9 @@ class UnreadTests(Logs):
         late = await self.opened(server.url, nodes=())
         self.assertTrue(0 < self.beginning.position.seq < newest)
         self.assertEqual(late.head.seq, 600)
+        # A running daemon would replace the deleted keyframes.
+        for log in (writer, reader, late):
+            await log.close()
         server.ask("DEL", FOLDS, KEYFRAMES)
         server.ask("XTRIM", STREAM, "MAXLEN", "100")
         late = await self.opened(server.url, nodes=())
@@ -166,7 +169,7 @@ class UnreadTests(Logs):
         self.assertIn("is ignored: it is not a keyframe", "\n".join(map(formatEvent, lines)))
 
     async def test_a_keyframe_that_is_too_large_to_store_is_logged(self) -> None:
-        self.patch(keyframes, "MAX_BYTES", 0)
+        self.patch(keyframe_uploader, "MAX_BYTES", 0)
         with capturedLogs() as lines:
             await self.write_history(self.redis().url)
         self.assertIn("can't store a keyframe: it is larger than 0 MiB", map(formatEvent, lines))

@@ -73,10 +73,12 @@ class BaseDiskLog(BaseLog):
         """Provide the newest keyframe and the later windows, for the folds. Call this before ``start``."""
         # The empty keyframe at the start of the log is not stored.
         positions = (keyframe.position for keyframe in self._keyframes_before(self.head) if keyframe.position.seq)
-        position = next(positions, self.oldest)
+        keyframe_position = next(positions, None)
+        has_keyframe = keyframe_position is not None
+        position = keyframe_position or self.oldest
         headers = self._headers[self._block_index(position.seq + 1) :]
         with closing(self._store.connect_to_read()) as connection:
-            yield RestoredHistory(Reader(connection), position, headers, self._plain)
+            yield RestoredHistory(Reader(connection), position, headers, self._plain, has_keyframe=has_keyframe)
 
     # Reading.
 

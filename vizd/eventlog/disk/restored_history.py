@@ -25,16 +25,24 @@ class RestoredHistory:
     """The stored log from its newest keyframe on. It is read in the caller's thread.
 
     :ivar position: the position of the newest keyframe; the oldest position of the log if there is none.
+    :ivar has_keyframe: there is one.
     """
 
     def __init__(
-        self, reader: Reader, position: Position, headers: Sequence[BlockHeader], plain: Sequence[Window]
+        self,
+        reader: Reader,
+        position: Position,
+        headers: Sequence[BlockHeader],
+        plain: Sequence[Window],
+        *,
+        has_keyframe: bool,
     ) -> None:
         """
         :param headers: of the blocks after ``position``.
         :param plain: the windows after these blocks.
         """
         self.position = position
+        self.has_keyframe = has_keyframe
         self._reader = reader
         self._headers = headers
         self._plain = plain

@@ -5,13 +5,13 @@ far the stream may be trimmed.
 """
 
 from collections.abc import Callable, Iterable
-from itertools import chain
 
 from vizd.eventlog.block import Block, BlockHeader
-from vizd.eventlog.keyframe import STATE, Keyframe, MultipartKeyframe
+from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.redis.connection import RedisConnection
-from vizd.eventlog.redis.keyframes import ExtraConnection, KeyframeUploader, longest_interval_ms
+from vizd.eventlog.redis.keyframe_schedule import KeyframeSchedule, longest_interval_ms
+from vizd.eventlog.redis.keyframe_uploader import ExtraConnection, KeyframeUploader
 from vizd.eventlog.redis.startup import StartingPoint
 from vizd.eventlog.redis.trimming import StreamLimits
 from vizd.eventlog.redis.unread_blocks import UnreadBlock, block_places
@@ -26,7 +26,7 @@ class BaseRedisLog(MemoryLog):
     """The windows and keyframes of the log in Redis, in the memory of this daemon.
 
     The subclass has the connection. It adds each entry of the stream to the head and to ``_trim_points``, and decides
-    when to call ``_convert_unread_block`` and ``_offer_keyframe``.
+    when to call ``_convert_unread_block`` and ``_advance_keyframes``.
     """
 
     def __init__(
@@ -41,17 +41,18 @@ class BaseRedisLog(MemoryLog):
 
         ``RedisLog`` describes the other arguments.
         """
+        position = starting_point.position
+        self._keyframe_schedule = KeyframeSchedule(max_age_ms, position, lacks_state=starting_point.lacks_state)
+        self._keyframe_uploader = KeyframeUploader(starting_point.epoch, self._keyframe_schedule)
         super().__init__(
             origin,
             max_age_ms,
             max_bytes,
             epoch=starting_point.epoch,
             keyframe=self._keyframe_pieces,
-            create_keyframe=MultipartKeyframe,
+            create_keyframe=self._keyframe_uploader.create_keyframe,
         )
-        position = starting_point.position
         self._parts = parts
-        self._keyframe_uploader = KeyframeUploader(self.epoch, max_age_ms, position.end_ms)
         self._trim_points = starting_point.trim_points
         self._unread = block_places(starting_point.segments)
         """The places of the blocks that are still an ``UnreadBlock``, the oldest first."""
@@ -86,14 +87,16 @@ class BaseRedisLog(MemoryLog):
 
     def _keyframe_pieces(self) -> Iterable[tuple[str, bytes]]:
         """Return the pieces of the next keyframe."""
-        is_complete = self._keyframe_uploader.start_if_due(self.head)
+        is_complete = self._keyframe_schedule.is_due(self.head)
         return self._parts(is_complete)
 
-    def _offer_keyframe(self, connection: RedisConnection, extra_connection: ExtraConnection) -> None:
-        """Let the uploader store a complete keyframe, if one is ready."""
-        segment_keyframes = (segment.keyframe for segment in self._segments)
-        keyframes = chain(segment_keyframes, self._boundaries.pending_keyframes)
-        self._keyframe_uploader.store_when_made(connection, extra_connection, keyframes)
+    def _advance_keyframes(self, connection: RedisConnection, extra_connection: ExtraConnection) -> None:
+        """Do the next step of keeping a keyframe in Redis. The folds must have processed the whole log."""
+        if 0 < self._max_windows() < self.head.seq:
+            self._keyframe_schedule.note_limit_reached()
+        if self._keyframe_uploader.needs_keyframe_now(self.head):
+            self._boundaries.make_urgent_keyframe(self.head)
+        self._keyframe_uploader.advance(self.head, connection, extra_connection)
 
     def _stream_limits(self) -> StreamLimits:
         """Return what Redis may delete from the stream with the next append."""
@@ -102,11 +105,13 @@ class BaseRedisLog(MemoryLog):
         margin_ms = 2 * longest_interval_ms(self._retention.max_age_ms)
         oldest_ms = self._head_ms - self._retention.max_age_ms - margin_ms
         # After a long stop all windows are too old at once. A daemon that starts needs those after the newest keyframe.
-        if self._keyframe_uploader.needed_from_ms is not None:
-            oldest_ms = min(oldest_ms, self._keyframe_uploader.needed_from_ms)
+        kept_from = self._keyframe_schedule.kept_from(self.head)
+        oldest_ms = min(oldest_ms, kept_from.end_ms or 0)
         oldest_id = self._trim_points.last_ended_entry(oldest_ms) or "0"
-        # If the memory limits the history of this daemon, the stream is limited to as many windows.
-        max_windows = 0
-        if self.is_trimmed_by_size:
-            max_windows = max(MIN_KEPT_WINDOWS, self.head.seq - self.oldest.seq)
-        return StreamLimits(oldest_id, max_windows)
+        return StreamLimits(oldest_id, self._max_windows(), kept_from.seq)
+
+    def _max_windows(self) -> int:
+        """Return the limit of the stream: as many windows as fit into the memory of this daemon; 0 if all do."""
+        if not self.is_trimmed_by_size:
+            return 0
+        return max(MIN_KEPT_WINDOWS, self.head.seq - self.oldest.seq)

@@ -9,7 +9,8 @@ windows of the other daemons, so the log is the same everywhere.
 
 A ``ReconnectingConnection`` runs three tasks on one connection: ``_write_stream`` sends the waiting windows,
 ``_read_stream`` adds the entries of the stream to the log in memory, and ``SentinelWatch.watch`` notices a failover.
-If Redis loses windows that this daemon has read, this log ends, and the daemon continues with a new one.
+If Redis loses windows that this daemon has read, this log ends, and the daemon continues with a new one. It
+also ends if it has started without the state, and another daemon then stores a keyframe.
 """
 
 import time
@@ -30,6 +31,7 @@ from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.epoch import prepare_next_log
+from vizd.eventlog.redis.keyframes import read_stream_start
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S, NodeTakeover
 from vizd.eventlog.redis.reader import LogReplaced, ReadResult, StreamReader
 from vizd.eventlog.redis.reconnecting import ReconnectingConnection
@@ -118,6 +120,10 @@ class RedisLog(BaseRedisLog):
         """The number of the newest window of this daemon that has waited during a stall."""
         self.late_through_seq = 0
         self._is_without_redis = False
+        self._lacks_state = starting_point.lacks_state
+        self._unusable_keyframe_seq = starting_point.unusable_seq
+        self._skipped_seq: int | None = None
+        """A window that the last read has found missing during ``catch_up``."""
 
     # Starting and stopping.
 
@@ -255,8 +261,19 @@ class RedisLog(BaseRedisLog):
             if self.head.seq >= newest_seq:
                 self._waiters.note_caught_up()
             read = await self._reader.read_next_entries(connection)
+            await self._check_skipped_window(connection)
             self._finish_read(read)
             await deferLater(self._reactor, self._reader.delay_after_s(read))
+
+    async def _check_skipped_window(self, connection: RedisConnection) -> None:
+        """Raise ``LogReplaced`` if trimming has overtaken ``catch_up``, because the state is then outdated."""
+        if self._skipped_seq is None:
+            return
+        stream = await read_stream_start(connection, self.epoch)
+        # A window that was deleted by hand, in the middle of the stream, would be missing in each further attempt too.
+        if stream.trimmed_seq >= self._skipped_seq:
+            raise LogReplaced(f"window {self._skipped_seq} was trimmed from the log in Redis before it was read")
+        self._skipped_seq = None
 
     def _finish_read(self, read: ReadResult) -> None:
         """Do what is due after each read, also if it has brought no entry."""
@@ -268,6 +285,18 @@ class RedisLog(BaseRedisLog):
         self._waiters.note_head(self.head.seq)
         if self._waiters.has_caught_up:
             self._convert_unread_block()
+            self._maintain_keyframes()
+
+    def _maintain_keyframes(self) -> None:
+        """Keep a keyframe in Redis while it takes writes, or start again with one that has the missing state."""
+        connection = self._writer.connection
+        if connection is None or self._connection.error is not None:
+            return
+        self._advance_keyframes(connection, self._extra_connection)
+        # This daemon can't ask the nodes of other daemons to restate, so it would never learn their state.
+        if self._lacks_state and self._keyframe_uploader.foreign_seq > self._unusable_keyframe_seq:
+            why = LogReplaced("another daemon has stored a keyframe, and this one has started without any")
+            self._waiters.note_replaced(why)
 
     def _add_entry(self, entry_id: str, stored: StoredEntry) -> None:
         """Make the next window of the stream the head of this log."""
@@ -278,9 +307,6 @@ class RedisLog(BaseRedisLog):
             self._append_window(window)
         self._trim_points.add_entry(window.end_ms, entry_id)
         self.nodes.fold(window, self._monotonic())
-        connection = self._writer.connection
-        if self._waiters.has_caught_up and connection is not None:
-            self._offer_keyframe(connection, self._extra_connection)
 
     @asynccontextmanager
     async def _extra_connection(self) -> AsyncIterator[RedisConnection]:
@@ -303,6 +329,8 @@ class RedisLog(BaseRedisLog):
         window = stored.make_window(draft)
         if stored.number <= self._last_stalled_number:
             self.late_through_seq = window.seq
+        else:
+            self._keyframe_schedule.note_working(window.position)
         self._append_window(window)
         self._stall_detector.note_progress()
         if not self._writer.pending:
@@ -323,6 +351,9 @@ class RedisLog(BaseRedisLog):
             raise LogReplaced(problem)
         if self.head.seq:
             _logger.error("Redis lacks windows {first} to {last}", first=self.head.seq + 1, last=position.seq)
+        # Without a keyframe, nothing can be outdated before the first window is read.
+        if not self._lacks_state or self.head != self.oldest:
+            self._skipped_seq = self.head.seq + 1
         self._restore(segments=(), plain=[], before=position, latest_before_ms=position.end_ms or 0)
 
     def _notify_listeners(self, window: Window) -> None:

@@ -22,6 +22,8 @@ __all__ = [
     "CHANGE_EPOCH",
     "CHECK_POSITION",
     "CLAIM",
+    "DROP_KEYFRAMES",
+    "FIND_START",
     "FOLDS",
     "KEYFRAMES",
     "LOG",
@@ -31,6 +33,7 @@ __all__ = [
     "PRUNE_KEYFRAMES",
     "STREAM",
     "TRIM",
+    "TRIM_BYTES",
     "WATCHED_ADDRESSES",
     "daemon_key",
 ]
@@ -48,6 +51,8 @@ far above the size of a cluster.
 """
 DAEMON_EXPIRES_S = 7 * 86_400
 """A window whose answer was lost must be sent again within this time. Otherwise it would be stored twice."""
+MAX_MEASURED_WINDOWS = 20_000
+"""``TRIM_BYTES`` adds up the sizes of at most this many windows, because Redis serves no other client meanwhile."""
 
 
 def daemon_key(origin: str) -> str:
@@ -135,15 +140,34 @@ end
 return 'ok'
 """
 
+FIND_START = """
+-- Return the seq before the oldest window, and the name of the newest complete keyframe from which a daemon can start,
+-- or ''. The daemon also needs the window before the keyframe, to find its place in the stream.
+local stream, keyframes, folds = unpack(KEYS)
+local my_epoch = ARGV[1]
+local first = redis.call('XRANGE', stream, '-', '+', 'COUNT', 1)[1]
+local first_seq = first and string.match(first[2][2], '^1 (%d+) ')
+local trimmed_seq = tonumber(first_seq or '1') - 1
+local newest_name, newest_seq = '', trimmed_seq
+for _, name in ipairs(redis.call('HKEYS', folds)) do
+  local epoch, seq = string.match(name, '^(%x+) (%d+) %d+ %d+$')
+  if epoch == my_epoch and tonumber(seq) > newest_seq and redis.call('HEXISTS', keyframes, name) == 1 then
+    newest_name, newest_seq = name, tonumber(seq)
+  end
+end
+return {trimmed_seq, newest_name}
+"""
+
 PRUNE_KEYFRAMES = """
 -- Delete the keyframes that are not needed: those of another epoch, those before the first window, and the other parts
--- of all but the newest ones. A daemon whose epoch has ended deletes nothing.
+-- of all but the newest ones. A daemon whose epoch has ended deletes nothing. Return how many values were deleted.
 local log, keyframes, folds = unpack(KEYS)
 local my_epoch, first_seq, complete_count = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
-if redis.call('HGET', log, 'epoch') ~= my_epoch then return 'epoch' end
+if redis.call('HGET', log, 'epoch') ~= my_epoch then return 0 end
 local function prune(hash, kept_count)
+  local names = redis.call('HKEYS', hash)
   local usable = {}
-  for _, name in ipairs(redis.call('HKEYS', hash)) do
+  for _, name in ipairs(names) do
     local epoch, seq = string.match(name, '^(%x+) (%d+) %d+ %d+$')
     if epoch == my_epoch and tonumber(seq) >= first_seq then
       usable[#usable + 1] = {name = name, seq = tonumber(seq)}
@@ -153,10 +177,9 @@ local function prune(hash, kept_count)
   end
   table.sort(usable, function(one, other) return one.seq > other.seq end)
   for index = kept_count + 1, #usable do redis.call('HDEL', hash, usable[index].name) end
+  return #names - math.min(#usable, kept_count)
 end
-prune(keyframes, math.huge)
-prune(folds, complete_count)
-return 'ok'
+return prune(keyframes, math.huge) + prune(folds, complete_count)
 """
 
 APPEND = f"""{TIME}
@@ -168,14 +191,14 @@ APPEND = f"""{TIME}
 --   stale, nodes...   nothing is stored, because the tokens of these nodes are no longer valid
 --   epoch             nothing is stored, because this is another log
 local log, stream, nodes, daemon = unpack(KEYS)
-local my_epoch, origin, number, opened, length, events, oldest_id, max_windows, window = unpack(ARGV, 1, 9)
+local my_epoch, origin, number, opened, length, events, oldest_id, max_windows, kept_seq, window = unpack(ARGV, 1, 10)
 local epoch, last_seq, last_end, total_events = unpack(redis.call('HMGET', log, 'epoch', 'seq', 'end', 'events'))
 if epoch ~= my_epoch then return {{'epoch'}} end
 local last_number = redis.call('GET', daemon)
 if last_number and tonumber(last_number) >= tonumber(number) then return {{'again'}} end
 if last_number and tonumber(last_number) + 1 < tonumber(number) then return {{'lacks'}} end
 local stale = {{'stale'}}
-for index = 10, #ARGV, 2 do
+for index = 11, #ARGV, 2 do
   local node, token = ARGV[index], ARGV[index + 1]
   if redis.call('HGET', nodes, node) ~= token .. ':' .. origin then stale[#stale + 1] = node end
 end
@@ -192,13 +215,18 @@ redis.call('XADD', stream, '*', 'w', table.concat(header, ' ') .. '\\n' .. windo
 redis.call('HSET', log, 'seq', seq, 'end', text(ending), 'events', text(events_before + tonumber(events)))
 redis.call('SET', daemon, number, 'EX', {DAEMON_EXPIRES_S})
 if oldest_id ~= '0' then redis.call('XTRIM', stream, 'MINID', '~', oldest_id) end
-if max_windows ~= '0' then redis.call('XTRIM', stream, 'MAXLEN', '~', max_windows) end
+if max_windows ~= '0' then
+  -- The daemon can't count these windows itself, because it may not have read the newest ones.
+  local needed_windows = tonumber(seq) - tonumber(kept_seq) + 1
+  redis.call('XTRIM', stream, 'MAXLEN', '~', text(math.max(tonumber(max_windows), needed_windows)))
+end
 return {{'ok', now()}}
 """
 
 TRIM = """
 -- For a Redis whose memory is full, because it refuses APPEND as a whole. Delete the windows that are too old or, if
--- there are none, the oldest eighth. Return how many were deleted.
+-- there are none, the oldest eighth. Return how many were deleted. This does not spare the windows of a keyframe,
+-- because a small Redis would then stall for good.
 local log, stream = unpack(KEYS)
 local epoch, oldest_id, min_windows = unpack(ARGV)
 if redis.call('HGET', log, 'epoch') ~= epoch then return 0 end
@@ -209,6 +237,39 @@ end
 local windows = redis.call('XLEN', stream)
 local kept = math.max(tonumber(min_windows), windows - math.ceil(windows / 8))
 return redis.call('XTRIM', stream, 'MAXLEN', kept)
+"""
+
+TRIM_BYTES = f"""
+-- For a Redis that is too full for a keyframe. Delete the oldest windows whose sizes add up to the given bytes, or none
+-- if too few would be left. Return how many were deleted.
+local log, stream = unpack(KEYS)
+local epoch, missing_bytes, min_windows = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
+if redis.call('HGET', log, 'epoch') ~= epoch then return 0 end
+local windows = redis.call('XLEN', stream)
+local from_id = '-'
+for count = 1, math.min(windows - min_windows, {MAX_MEASURED_WINDOWS}) do
+  local entry = redis.call('XRANGE', stream, from_id, '+', 'COUNT', 1)[1]
+  missing_bytes = missing_bytes - #entry[2][2]
+  if missing_bytes <= 0 then return redis.call('XTRIM', stream, 'MAXLEN', windows - count) end
+  from_id = '(' .. entry[1]
+end
+return 0
+"""
+
+DROP_KEYFRAMES = """
+-- For a full Redis with no windows left to trim. Delete all keyframes if they have at least the given bytes. Return 1
+-- if they were deleted, else 0.
+local log, keyframes, folds = unpack(KEYS)
+local epoch, missing_bytes = ARGV[1], tonumber(ARGV[2])
+if redis.call('HGET', log, 'epoch') ~= epoch then return 0 end
+for _, hash in ipairs({keyframes, folds}) do
+  for _, name in ipairs(redis.call('HKEYS', hash)) do
+    missing_bytes = missing_bytes - redis.call('HSTRLEN', hash, name)
+  end
+end
+if missing_bytes > 0 then return 0 end
+redis.call('DEL', keyframes, folds)
+return 1
 """
 
 CLAIM = f"""

@@ -38,6 +38,7 @@ class StartingPoint:
     :ivar segments: the windows before the position.
     :ivar read_point: the end of these windows in the stream.
     :ivar trim_points: the ids of some of these windows, by which they are deleted from the stream when they are old.
+    :ivar unusable_seq: without a keyframe, the position of the newest one that was tried in vain; else 0.
     """
 
     epoch: bytes
@@ -46,6 +47,12 @@ class StartingPoint:
     segments: Sequence[Segment] = ()
     read_point: ReadPoint = field(default_factory=ReadPoint)
     trim_points: TrimPoints = field(default_factory=TrimPoints)
+    unusable_seq: int = 0
+
+    @property
+    def lacks_state(self) -> bool:
+        """Whether the log is trimmed and has no usable keyframe."""
+        return self.position.seq > 0 and not self.parts
 
     @property
     def latest_before_ms(self) -> int:
@@ -79,7 +86,8 @@ async def find_starting_point(connection: RedisConnection, max_bytes: int) -> St
         starting_point = await _start_from(connection, name, state_names, max_bytes)
         if starting_point is not None:
             return starting_point
-    return StartingPoint(epoch, first)
+    unusable_seq = complete_names[-1].position.seq if complete_names else 0
+    return StartingPoint(epoch, first, unusable_seq=unusable_seq)
 
 
 async def _start_from(

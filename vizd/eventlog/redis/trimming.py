@@ -18,10 +18,12 @@ class StreamLimits(NamedTuple):
 
     :ivar oldest_id: earlier entries are deleted; ``"0"``: none is too old.
     :ivar max_windows: the oldest entries beyond this number are deleted too; 0: no limit.
+    :ivar kept_seq: ``max_windows`` spares this window and the later ones.
     """
 
     oldest_id: str
     max_windows: int
+    kept_seq: int
 
 
 class _Point(NamedTuple):

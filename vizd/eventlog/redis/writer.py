@@ -8,23 +8,18 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from twisted.internet.defer import Deferred
-from twisted.logger import Logger
 
 from vizd.eventlog.redis.clock import RedisClock
 from vizd.eventlog.redis.connection import RedisConnection, RedisError, RedisRefusal
+from vizd.eventlog.redis.full_memory import make_room_for_window
 from vizd.eventlog.redis.ownership import Claims
 from vizd.eventlog.redis.pending import PendingWindow, PendingWindows
-from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced
-from vizd.eventlog.redis.scripts import APPEND, LOG, NODES, STREAM, TRIM, daemon_key
+from vizd.eventlog.redis.reader import LogReplaced
+from vizd.eventlog.redis.scripts import APPEND, LOG, NODES, STREAM, daemon_key
 from vizd.eventlog.redis.trimming import StreamLimits
 from vizd.eventlog.window import WindowDraft
 
 __all__ = ["StreamWriter"]
-
-_logger = Logger("vizd.stream_writer")
-
-MIN_WINDOWS = 2 * PAGE_ENTRIES
-"""Windows that stay in the stream when the memory of Redis is full: twice as many as daemons read at once."""
 
 
 class StreamWriter:
@@ -91,9 +86,9 @@ class StreamWriter:
             self._wakeup = None
 
     async def _send_or_make_room(self, connection: RedisConnection, window: PendingWindow) -> None:
-        """Send ``window``. If Redis has no memory left, trim the stream instead, so that the next attempt succeeds.
+        """Send ``window``. If Redis has no memory left, make room instead, so that the next attempt succeeds.
 
-        :raises RedisRefusal: there is nothing to trim, or Redis refuses for another reason.
+        :raises RedisRefusal: there is nothing to delete, or Redis refuses for another reason.
         """
         try:
             await self._send(connection, window)
@@ -101,10 +96,8 @@ class StreamWriter:
             if not why.is_out_of_memory:
                 raise
             oldest_id = self._stream_limits().oldest_id
-            deleted = int(await connection.run_script(TRIM, [LOG, STREAM], [self._epoch.hex(), oldest_id, MIN_WINDOWS]))
-            if not deleted:
+            if not await make_room_for_window(connection, self._epoch, oldest_id, len(window.packed)):
                 raise
-            _logger.warn("the memory of Redis is full: the {count} oldest windows were deleted", count=deleted)
 
     async def _send(self, connection: RedisConnection, window: PendingWindow) -> None:
         """Send ``window`` once, and act on the answer. ``APPEND`` lists the answers."""
@@ -144,6 +137,7 @@ class StreamWriter:
             len(window.draft.fragments),
             limits.oldest_id,
             limits.max_windows,
+            limits.kept_seq,
             window.packed,
         ]
         for node, token in tokens.items():
