@@ -4,6 +4,8 @@ import os
 import ssl
 import subprocess
 import sys
+import zipfile
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -15,6 +17,7 @@ from tests.support.events.protobuf import alive
 from tests.support.grpc.scripted_peer import QUICK
 from tests.support.grpc.server import PATIENCE_S, ServerTests
 from vizd.access.tokens import TokenFile
+from vizd.client.api import Api
 from vizd.client.backoff import Backoff
 from vizd.client.credentials import bearer_authorization, first_token, tls_credentials
 from vizd.client.publisher import Publisher
@@ -81,6 +84,23 @@ class CredentialsTests(ServerTests):
             token=first_token(self.tokens), credentials=self.node_credentials("one"), tls_name="vizd.example"
         )
         self.assertTrue(publisher.flush(PATIENCE_S))
+
+    def test_each_path_may_be_a_string(self) -> None:
+        cert, key = self.nodes.signed("one")
+        credentials = tls_credentials(str(self.authority.path), str(cert), str(key))
+        token = partial(first_token, str(self.tokens))
+        publisher = self.publisher(token=token, credentials=credentials, tls_name="vizd.example")
+        self.assertTrue(publisher.flush(PATIENCE_S))
+
+    def test_the_api_reads_a_ca_whose_path_is_a_string(self) -> None:
+        error = self.assertRaises(ValueError, Api, "https://127.0.0.1", ca=str(self.tokens))
+        self.assertIn("is not a PEM file with certificates", str(error))
+
+    def test_a_file_may_be_a_resource_in_a_zip_file(self) -> None:
+        with zipfile.ZipFile(self.place / "package.zip", "w") as package:
+            package.write(self.tokens, "tokens")
+            resource: Any = zipfile.Path(package, "tokens")
+            self.assertEqual(first_token(resource), "first-one")
 
     def assert_delivers_with(self, cert: Path, key: Path) -> None:
         credentials = tls_credentials(self.authority.path, cert, key)

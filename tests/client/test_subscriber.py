@@ -380,8 +380,9 @@ class Cases:
         daemon = self.daemon("--tls-cert", str(cert), "--tls-key", str(key))
 
         async def talk() -> None:
-            async with self.make(f"https://localhost:{daemon.http_port}", ca=authority.path) as stream:
-                self.assertIsInstance(await anext(aiter(stream)), Connected)
+            for ca in (authority.path, str(authority.path)):
+                async with self.make(f"https://localhost:{daemon.http_port}", ca=ca) as stream:
+                    self.assertIsInstance(await anext(aiter(stream)), Connected)
             with self.assertRaisesRegex(DaemonError, "(?i)certificate.verify.failed"):
                 async with self.make(f"https://localhost:{daemon.http_port}"):
                     self.fail("the certificate was accepted")
@@ -397,6 +398,7 @@ class Cases:
         async def talk() -> None:
             for host, ca, text in (
                 ("localhost", None, "certificate verify failed"),
+                ("localhost", "", "certificate verify failed"),
                 ("127.0.0.1", authority.path, "certificate verify failed: .*not valid for"),
             ):
                 with self.assertRaisesRegex(DaemonError, text) as refused:

@@ -61,7 +61,8 @@ class PublisherTests(TlsAdviceCase):
 
     def test_missing_tls_and_a_missing_or_foreign_certificate_are_named(self) -> None:
         port = self.start_strict_daemon()
-        self.assertRegex(self.error_at(port), f"^UNAVAILABLE: .*{CLOSED}; if the daemon uses TLS, pass credentials=")
+        advice = r"if the daemon uses TLS, pass credentials=tls_credentials\(CA_FILE\)"
+        self.assertRegex(self.error_at(port), f"^UNAVAILABLE: .*{CLOSED}; {advice}")
         for files in ((), Authority(self.place, "another").signed("one")):
             error = self.error_at(port, credentials=tls_credentials(self.authority.path, *files))
             self.assertRegex(error, f"{CLOSED}; if the daemon requires a client certificate, pass tls_credentials")

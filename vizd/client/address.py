@@ -25,7 +25,7 @@ class Address:
 
     url: str
     token: Token | None = field(default=None, repr=False)
-    ca: Path | None = None
+    ca: str | Path | None = None
 
     def __post_init__(self) -> None:
         """:raises ValueError: the URL is invalid, or it is ``https`` and ``ca`` cannot be read."""

@@ -44,7 +44,7 @@ class Api:
         url: str,
         *,
         token: Token | None = None,
-        ca: Path | None = None,
+        ca: str | Path | None = None,
         timeout_s: float = 10.0,
         on_wait: Callable[[], None] | None = None,
     ) -> None:

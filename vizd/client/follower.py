@@ -52,7 +52,7 @@ class Follower(ABC):
         subscription: Subscription = Subscription(),  # noqa: B008 -- frozen
         *,
         token: Token | None = None,
-        ca: Path | None = None,
+        ca: str | Path | None = None,
         wait: bool = False,
         timeout_s: float = 10.0,
         backoff: Backoff | None = None,

@@ -38,7 +38,7 @@ class TlsTerms(NamedTuple):
 
 
 PUBLISHER_TERMS = TlsTerms(
-    to_use_tls="pass credentials=tls_credentials(Path(CA_FILE))",
+    to_use_tls="pass credentials=tls_credentials(CA_FILE)",
     to_use_no_tls="pass no credentials",
     to_present_certificate="pass tls_credentials a cert that its --tls-client-ca has signed, and the key",
 )

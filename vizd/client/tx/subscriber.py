@@ -110,9 +110,10 @@ def _builtin_timeout(_result: object, _timeout_s: float) -> Failure:
     return Failure(TimeoutError())
 
 
-def _load_authorities(ca: Path | None) -> list[X509] | None:
+def _load_authorities(ca: str | Path | None) -> list[X509] | None:
     """Return the certificates in a PEM file; ``None`` without a file."""
-    if ca is None:
+    # As in ``Address.tls``, an empty string names no file.
+    if not ca:
         return None
     # pyOpenSSL reads only the first certificate of a text.
     *blocks, _after_last = read_authorities(ca).encode().split(_END_OF_CERTIFICATE)
