@@ -2,11 +2,13 @@
 
 import logging
 import os
+import socket
 import ssl
 import time
 from email.utils import formatdate
 from logging.handlers import BufferingHandler
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 import requests
@@ -148,6 +150,19 @@ class ReceiverTests(SynchronousTestCase):
     def test_a_wrong_password_is_named(self) -> None:
         attempt = self.attempt(f"mailto://user:{SECRET}@{MailServer(self).address}?from=a@b.example")
         self.assertEqual(attempt.error, "the mail server refused the user or the password with code 535")
+
+    def test_the_name_of_a_mail_server_may_contain_an_underscore(self) -> None:
+        mail = MailServer(self)
+        addresses = socket.getaddrinfo("127.0.0.1", mail.port, type=socket.SOCK_STREAM)
+
+        def resolve(host: str, *_: object) -> list[Any]:
+            return addresses if host == "shop_mail_1" else []
+
+        self.patch(socket, "getaddrinfo", resolve)
+        for server in ("shop_mail_1:25?", "another_name:25?smtp=shop_mail_1&", "_?smtp=shop_mail_1&"):
+            attempt = self.attempt(f"mailto://{server}from=a@b.example&to=oncall@b.example")
+            self.assertIsNone(attempt.error, server)
+        self.assertEqual(mail.mail_count, 3)
 
     def test_a_mail_that_one_recipient_has_got_is_partly_sent(self) -> None:
         url = f"mailto://{MailServer(self).address}?from=a@b.example"

@@ -251,10 +251,25 @@ def load_plugin(url: str) -> Any:
         return None
     asset = apprise.AppriseAsset(app_id="norikv-vizd", app_desc="norikv-vizd", image_url_mask="", image_url_logo="")
     try:
-        return apprise.Apprise.instantiate(url, asset)
+        return apprise.Apprise.instantiate(_with_mail_server(url), asset)
     except Exception:
         # A plugin can raise anything for a malformed URL, and the text may contain the secret.
         return None
+
+
+def _with_mail_server(url: str) -> str:
+    """Return a mail URL with its host also in ``smtp=``, if that host has an underscore; any other URL unchanged.
+
+    Apprise drops such a host, because it is no mail domain. But Docker Compose can give a relay such a name.
+    """
+    if not url.lower().startswith(("mailto://", "mailtos://")):
+        return url
+    # This gives nothing for the host ``_``, with which a URL says that it has none.
+    parts = apprise.URLBase.parse_url(url)
+    if not parts or "_" not in parts["host"] or parts["qsd"].get("smtp"):
+        return url
+    separator = "&" if "?" in url else "?"
+    return f"{url}{separator}smtp={parts['host']}"
 
 
 def _room_for_body(plugin: Any, title: str) -> int:
