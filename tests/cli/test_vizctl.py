@@ -119,6 +119,16 @@ class OutputTests(VizctlCase):
         self.assertRegex(text, r"events +3 stored; 0 lost")
         self.assertRegex(text, r"1 +no\\x1b\[31mde +connected +3 +0 +0")
 
+    def test_state_and_stats_list_db_2_before_db_10(self) -> None:
+        for node, name in enumerate(("db-10", "db-1", "db-2"), 1):
+            publisher = self.daemon.publisher(node, name)
+            self.addCleanup(publisher.close)
+            publisher.send([VizEvent(swim=SwimEvt(node=node, kind=SWIM_KIND_ALIVE))])
+            publisher.wait_stored()
+        for command in ("state", "stats"):
+            names = [word for word in self.ask(command).split() if word.startswith("db-")]
+            self.assertEqual(names, ["db-1", "db-2", "db-10"], command)
+
     def test_each_command_can_print_json_with_one_item_per_line(self) -> None:
         self.assertEqual(self.items("findings"), [])
         self.publish()
@@ -416,6 +426,10 @@ class RareAnswerTests(VizctlCase):
         )
         self.assertIn("alive, reported by node 2", self.run_with(daemon, "state")[0][1])
         self.assertIn(",2,,Swim,Alive,,alive,", self.run_with(daemon, "history", "--csv")[0][1])
+
+    def test_state_names_the_nodes_without_a_stream_in_the_order_of_its_table(self) -> None:
+        _, messages = self.run_with(ScriptedDaemon(self, state=[STATE | {"unknown": [10, 2]}]), "state")
+        self.assertIn("may have changed: node 2, node 10", "".join(messages))
 
     def test_tail_reports_each_stall_once_and_prints_only_stored_events(self) -> None:
         early = BATCH | {"provisional": True}

@@ -15,6 +15,7 @@ from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.shard_text import shard_text
+from vizd.cli.table_text import name_order
 from vizd.cli.times import TIME_TYPE, Time
 from vizd.client.timestamps import time_text
 
@@ -36,7 +37,7 @@ class _Subject(NamedTuple):
 
 
 class _Row(NamedTuple):
-    """The cells of ``_COLUMNS``. Rows are sorted by them, in this order."""
+    """The cells of ``_COLUMNS``."""
 
     type: str
     subject: str
@@ -95,7 +96,7 @@ def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[
         else:
             rows.append(_event_row(event, output.node_name))
     rows += [verdicts[subject] for subject in shown_verdicts]
-    return sorted(rows)
+    return sorted(rows, key=lambda row: (row.type, name_order(row.subject), row.text, row.since))
 
 
 def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Subject, _Row]:
@@ -139,7 +140,8 @@ def _print_notes(output: Output, answer: Mapping[str, Any]) -> None:
     """Print the time of the state, and why it may be outdated or incomplete."""
     output.print_message(f"{len(answer['events']):,} keys as of {time_text(answer['at'])}")
     if answer["unknown"]:
-        names = ", ".join(output.node_name(node) for node in answer["unknown"])
+        in_order = sorted(map(output.node_name, answer["unknown"]), key=name_order)
+        names = ", ".join(in_order)
         output.print_message(f"these nodes have no open stream, so their state may have changed: {names}")
     if answer["truncated"]:
         output.print_message("some keys are missing: there are more than the daemon keeps")

@@ -8,6 +8,7 @@ import click
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
+from vizd.cli.table_text import name_order
 from vizd.util.time_units import two_units_text
 
 __all__ = ["stats"]
@@ -37,7 +38,8 @@ async def _print_stats(options: CommonOptions) -> None:
     output.print_table(_DAEMON_COLUMNS, _daemon_rows(answer))
     if answer["publishers"]:
         click.echo()
-        output.print_table(_PUBLISHER_COLUMNS, map(_publisher_row, answer["publishers"]))
+        publishers = sorted(answer["publishers"], key=lambda each: (name_order(each["name"]), each["node"]))
+        output.print_table(_PUBLISHER_COLUMNS, map(_publisher_row, publishers))
     elif not answer["buffer_events"]:
         output.print_next_steps(api.address.url)
 
