@@ -9,8 +9,21 @@ from tests.support.page.chromium import Page
 from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.processes.daemon import Daemon
+from tests.support.processes.reverse_proxies import Nginx
 
 TOKEN = "Viewers-token_0123456789"
+_TWO_PATHS = """
+server {
+    listen PORT;
+    proxy_http_version 1.1;
+    proxy_set_header Host $http_host;
+    proxy_set_header Upgrade $http_upgrade;
+    proxy_set_header Connection $http_connection;
+    location /prod/ { proxy_pass http://127.0.0.1:DAEMON/; }
+    location /test/ { proxy_pass http://127.0.0.1:DAEMON/; }
+}
+"""
+"""To a browser, these are two daemons. Both accept ``TOKEN``, so a page asks only if it has not sent that."""
 
 
 class TokenTests(PageTestCase):
@@ -48,6 +61,18 @@ class TokenTests(PageTestCase):
         page.driver.refresh()
         page.wait_for("the tab has kept the token", lambda: page.mode == "live")
         self.assertNotIn(TOKEN, "\n".join(self.daemon.lines))
+
+    def test_each_daemon_of_a_host_has_its_own_token(self) -> None:
+        nginx = Nginx(_TWO_PATHS, {"DAEMON": str(self.daemon.http_port)})
+        self.addCleanup(nginx.close)
+        [port] = nginx.ports
+        page = self.open("/prod/", port=port)
+        self.enter(page, TOKEN)
+        page.wait_for("it is connected", lambda: page.mode == "empty")
+        page.visit(f"http://127.0.0.1:{port}/test/")
+        self.enter(page, "another")
+        page.visit(f"http://127.0.0.1:{port}/prod/")
+        page.wait_for("it is connected without asking", lambda: page.mode == "empty")
 
     def test_the_late_refusal_of_a_request_without_the_token_does_not_ask_again(self) -> None:
         page = self.open()

@@ -4,19 +4,17 @@
  */
 import { endOf } from "../data/incidents.js";
 import { ApiError, get } from "../net/api.js";
+import { archivedFile } from "../net/page-path.js";
 import { formatClock, formatDateAndClock } from "../text/clocks.js";
 import { DAY_MS } from "../text/numbers.js";
 import { byId, element } from "../ui/dom.js";
 
-/** The match of this page's path if it shows a file of the archive; else null. */
-const ARCHIVED = /\/archive\/(?<id>[\w.-]+\.\d+)\/(?:(?<part>[\w-]+)\/)?$/.exec(location.pathname);
-const INCIDENT_ID = ARCHIVED?.groups.id;
-const PART = ARCHIVED?.groups.part;
+const { id: INCIDENT_ID, part: PART } = archivedFile() ?? {};
 /** The address of the live page, if this page shows a file of the archive. */
 export const LIVE_PAGE = livePageAddress();
 
 function livePageAddress() {
-  if (!ARCHIVED) return null;
+  if (!INCIDENT_ID) return null;
   return PART ? "../../../" : "../../";
 }
 

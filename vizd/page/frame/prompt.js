@@ -1,5 +1,5 @@
 /** Asks the user for a token if the daemon requires one. */
-import { token } from "../net/api.js";
+import { token } from "../net/token.js";
 import { byId, element } from "../ui/dom.js";
 
 /** The daemon has no tokens with other characters. Some of those, such as `=`, would make `new WebSocket` throw. */

@@ -1,7 +1,7 @@
 /** HTTP requests to the daemon, with their timeout and the token. `requests.js` helps views to repeat them. */
 import { canCheck, isFromDaemon } from "./answer-check.js";
+import { token } from "./token.js";
 
-const TOKEN_KEY = "norikv-viz-token";
 /** A request fails if no data arrives for this time. A long answer on a slow link can take any time. */
 const SILENCE_MS = 15_000;
 /** A request for the past can wait in a queue. Meanwhile, the page checks this often that the daemon is alive. */
@@ -34,28 +34,6 @@ export class ApiError extends Error {
     return this.status >= 400 && this.status < 500 && this.status !== 429;
   }
 }
-
-/** The token, for a browser that blocks storage. */
-let ownToken = "";
-
-/** The token is kept in this tab only. If the browser blocks storage, it is lost when the page is loaded again. */
-export const token = {
-  get() {
-    try {
-      return sessionStorage.getItem(TOKEN_KEY) ?? ownToken;
-    } catch {
-      return ownToken;
-    }
-  },
-  set(text) {
-    ownToken = text;
-    try {
-      sessionStorage.setItem(TOKEN_KEY, text);
-    } catch {
-      // The token is still in `ownToken`.
-    }
-  },
-};
 
 /**
  * The last answer with data of the daemon: when it was complete, by `performance.now()`, the daemon's time then, and how

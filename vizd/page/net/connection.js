@@ -4,9 +4,10 @@
  * It passes the messages on to its owner, and pings the daemon each second. The stream is stale while the pings are not
  * answered: messages may then still arrive, but from an old buffer on the way.
  */
-import { token, urlOf } from "./api.js";
+import { urlOf } from "./api.js";
 import { BlockDetector } from "./block-detector.js";
 import { Pings } from "./pings.js";
+import { token } from "./token.js";
 import { Repeats } from "./repeats.js";
 
 /** How often the socket and a planned retry are checked: twice in the interval of the pings. */
