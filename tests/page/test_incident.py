@@ -61,6 +61,7 @@ window.notifications = []
 window.Notification = class {
     static permission = 'granted'
     constructor(title) { notifications.push(title) }
+    close() { window.isClosed = true }
 }
 document.hasFocus = () => false
 """
@@ -320,6 +321,11 @@ class BackgroundTests(PageTestCase):
         self.tell(nodes[0], event_json("Swim.Confirm", node=3))
         page.wait_for("the title names the dead node", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
         self.assertNotEqual(page.run(_ICON), icon)
+        self.assertEqual(page.run("return notifications"), ["Node 3 died"])
+
+        self.tell(self.connect(3, "node-3"), alive(3))
+        self.tell(nodes[0], alive(3))
+        page.wait_for("the notification is closed", lambda: page.run("return window.isClosed"))
         self.assertEqual(page.run("return notifications"), ["Node 3 died"])
 
 

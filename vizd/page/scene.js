@@ -6,6 +6,7 @@
 import { modelAt, nodesAt } from "./data/model.js";
 import { EventTable } from "./events/table.js";
 import { Controls } from "./frame/controls.js";
+import { Desktop } from "./frame/desktop.js";
 import { Empty } from "./frame/empty.js";
 import { Header } from "./frame/header.js";
 import { Tab } from "./frame/tab.js";
@@ -46,6 +47,7 @@ export class Scene {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.tab = new Tab(page);
+    this.desktop = new Desktop(page);
     this.header = new Header(page);
     this.nodes = new Nodes(page);
     this.shards = new Shards(page);
@@ -75,6 +77,7 @@ export class Scene {
     this.invalidateIn(DATA_EVERY_MS);
     // A hidden tab gets no frames, but its title must change.
     if (document.hidden) this.tab.draw();
+    this.desktop.update();
   }
 
   /** Draw everything, but no sooner than `ms` after the last frame. */

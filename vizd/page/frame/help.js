@@ -1,6 +1,6 @@
 /** The help dialog: what the keys do, and a button that switches the browser's notifications on. */
 import { add, byId, definitions, element, onClick, setText } from "../ui/dom.js";
-import { notify } from "./tab.js";
+import { notify } from "./desktop.js";
 
 /** The rows of the help. `keys.js` has the actions. */
 const KEYS = {

@@ -1,7 +1,4 @@
-/**
- * The browser tab: its title and icon, and notifications. They also change while the tab is in the background, where
- * browsers do not draw the page.
- */
+/** The title and icon of the browser tab. They also change in the background, where browsers do not draw the page. */
 import { isFine } from "../data/incidents.js";
 import { stopsWrites } from "../data/stake.js";
 import { formatMinute } from "../text/clocks.js";
@@ -18,15 +15,9 @@ const ICONS = {
     '<path d="M1 1h14v14H1z" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="M1 10l9-9M6 15l9-9" stroke="#8a95a2" stroke-width="2"/>',
 };
 
-/** The icons of problems, from the mildest to the worst. */
-const PROBLEM_ICONS = ["warning", "critical", "outage"];
-
 export class Tab {
   /** The name of the current icon. */
   #icon;
-  /** The short text of the last problem that was seen, and the highest index in `PROBLEM_ICONS` that it has had. */
-  #problem;
-  #worstRank = -1;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -36,13 +27,11 @@ export class Tab {
     const { page } = this;
     const { time, summary } = page;
     const hasData = summary !== undefined && !(page.isDisconnected && time.isLive) && !page.isRefused;
-    const isLive = time.isLive && !time.file;
     const state = hasData ? titlePrefix(time, summary) + summary.short : "No data";
     const title = `${state} - ${page.stats?.cluster_name ?? "NoriKV"}`;
     if (document.title !== title) document.title = title;
     const icon = hasData ? iconOf(summary) : "nodata";
     this.#drawIcon(icon);
-    if (hasData && isLive) this.#notify(summary);
   }
 
   #drawIcon(name) {
@@ -50,19 +39,6 @@ export class Tab {
     this.#icon = name;
     const picture = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">${ICONS[name] ?? ICONS.warning}</svg>`;
     document.querySelector("link[rel=icon]").setAttribute("href", `data:image/svg+xml,${encodeURIComponent(picture)}`);
-  }
-
-  /** One notification for each new or worse problem, if the user has allowed them and the page has no focus. */
-  #notify({ severity, short, rest, stale }) {
-    const problem = severity || stale ? short : undefined;
-    // A warning can become an outage, and keep its text.
-    const rank = PROBLEM_ICONS.indexOf(this.#icon);
-    if (problem === this.#problem && rank <= this.#worstRank) return;
-    this.#problem = problem;
-    this.#worstRank = rank;
-    if (!problem || document.hasFocus() || globalThis.Notification?.permission !== "granted") return;
-    // With the tag, it replaces the previous notification. Without `renotify`, it would do so silently.
-    notify(short, { body: rest, tag: "norikv", renotify: true });
   }
 }
 
@@ -76,21 +52,4 @@ function iconOf(summary) {
   if (stopsWrites(summary)) return "outage";
   if (summary.severity) return summary.severity;
   return isFine(summary) ? "fine" : "nodata";
-}
-
-/**
- * Show a notification, and return it; undefined if the browser can't. Chrome on Android can't, even with a permission.
- * A click on it brings this tab to the front.
- */
-export function notify(title, options) {
-  try {
-    const notification = new Notification(title, options);
-    notification.onclick = () => {
-      window.focus();
-      notification.close();
-    };
-    return notification;
-  } catch {
-    return undefined;
-  }
 }

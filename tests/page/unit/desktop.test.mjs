@@ -1,0 +1,189 @@
+import assert from "node:assert/strict";
+import { beforeEach, test } from "node:test";
+
+import { Store } from "../../../vizd/page/data/store.js";
+import { Desktop } from "../../../vizd/page/frame/desktop.js";
+
+let page, desktop, notifications, now;
+
+/** A live page without the focus. */
+beforeEach(() => {
+  notifications = [];
+  now = 0;
+  performance.now = () => now;
+  globalThis.document = { hasFocus: () => false, baseURI: "http://127.0.0.1/prod/" };
+  globalThis.Notification = class {
+    static permission = "granted";
+    constructor(title, options) {
+      notifications.push(Object.assign(this, { title, isOpen: true }, options));
+    }
+    close() {
+      this.isOpen = false;
+    }
+  };
+  page = { time: {}, store: new Store() };
+  desktop = new Desktop(page);
+});
+
+const titles = () => notifications.map(({ title }) => title);
+const isListed = () => notifications.at(-1).isOpen;
+
+function incident(id, severity, title, nodes = []) {
+  return { type: "incident", id, severity, title, nodes, open: true, steps: [{ over: false }], impact: {} };
+}
+const ended = (lasting) => ({ ...lasting, steps: [{ over: true }] });
+
+const WELL = { severity: null, title: "All 5 nodes are up" };
+const SLOW = incident("slow", "warning", "fsync is slow on node 2", [2]);
+const DEATH = incident("death", "critical", "Node 3 died", [3]);
+
+/**
+ * After `afterMs`, deliver a summary with the severity and title of `head`, and then the incidents, as the stream does.
+ * Nodes without one of the `verdicts` are up.
+ */
+function receive(head, { incidents = head.id ? [head] : [], verdicts = {}, stopped = 0, afterMs = 60_000 } = {}) {
+  now += afterMs;
+  for (const node of [1, 2, 3, 4, 5]) {
+    page.store.clusterHistory.addStatus({ node, verdict: verdicts[node] ?? "up", changed_ms: now });
+  }
+  const { severity, title, stale } = head;
+  const shards = { total: 2, with_writes: 2 - stopped, without_writes: stopped };
+  const summary = { severity, title, short: title, rest: "Rest.", also: "Also.", shards, stale, at_ms: now };
+  for (const message of [summary, ...incidents]) {
+    page.store.incidents.receive(message);
+    desktop.update();
+  }
+}
+
+test("each new problem alerts, although it replaces the previous notification", () => {
+  receive(SLOW);
+  receive(DEATH, { verdicts: { 3: "dead" } });
+  assert.deepEqual(titles(), [SLOW.title, DEATH.title]);
+  assert.ok(notifications.every(({ renotify }) => renotify));
+});
+
+test("a problem that keeps its text alerts when it becomes critical, and when writes stop", () => {
+  const critical = { ...SLOW, severity: "critical" };
+  receive(SLOW);
+  receive(critical);
+  assert.equal(notifications.length, 2);
+  receive(critical, { stopped: 1 });
+  receive(critical, { stopped: 2 });
+  assert.equal(notifications.length, 3);
+});
+
+test("a new wording makes no notification, not even a silent one", () => {
+  receive(SLOW);
+  receive({ ...SLOW, title: "fsync is slow on nodes 2 and 4", nodes: [2, 4] });
+  assert.deepEqual(titles(), [SLOW.title]);
+  assert.ok(isListed());
+});
+
+test("a second death alerts, and the return of that node does not", () => {
+  const both = { ...DEATH, title: "Nodes 3 and 4 died", nodes: [3, 4] };
+  receive(DEATH, { verdicts: { 3: "dead" } });
+  receive(both, { verdicts: { 3: "dead", 4: "dead" } });
+  receive({ ...both, title: DEATH.title }, { verdicts: { 3: "dead" } });
+  assert.deepEqual(titles(), [DEATH.title, both.title]);
+});
+
+test("a partitioned node is not away", () => {
+  receive(SLOW);
+  receive(SLOW, { verdicts: { 2: "partitioned" } });
+  assert.equal(notifications.length, 1);
+});
+
+test("the alert for a node of a lesser incident also names the other incidents", () => {
+  receive(DEATH, { incidents: [DEATH, SLOW] });
+  receive(DEATH, { verdicts: { 2: "not-reporting" } });
+  const bodies = notifications.map(({ body }) => body);
+  assert.deepEqual(bodies, ["Rest.", "Rest. Also."]);
+});
+
+test("a problem that returns alerts only if it was over for 10 s", () => {
+  receive(SLOW);
+  receive(WELL, { incidents: [ended(SLOW)] });
+  receive(SLOW, { afterMs: 9_999 });
+  assert.equal(notifications.length, 1);
+  receive(WELL, { incidents: [ended(SLOW)] });
+  receive(SLOW, { afterMs: 10_000 });
+  assert.equal(notifications.length, 2);
+});
+
+test("an incident and the summary that announced it alert once, and the next incident alerts again", () => {
+  const verdicts = { 3: "not-reporting" };
+  receive({ severity: "warning", title: "Node 3 sends no data" }, { verdicts });
+  receive(incident("away", "warning", "Node 3 disconnected", [3]), { verdicts });
+  receive(SLOW, { verdicts });
+  assert.deepEqual(titles(), ["Node 3 sends no data", SLOW.title]);
+});
+
+test("a summary does not announce a node that goes away later", () => {
+  receive(SLOW, { incidents: [] });
+  receive(incident("away", "warning", "Node 3 disconnected", [3]), { verdicts: { 3: "not-reporting" } });
+  assert.deepEqual(titles(), [SLOW.title, "Node 3 disconnected"]);
+});
+
+test("the end of the worse of two incidents closes its notification, and does not alert", () => {
+  receive(SLOW);
+  receive(DEATH);
+  receive(SLOW, { incidents: [ended(DEATH)] });
+  assert.deepEqual(titles(), [SLOW.title, DEATH.title]);
+  assert.ok(!isListed());
+});
+
+test("a notification about stopped writes is closed when writes are back", () => {
+  receive(DEATH, { stopped: 1 });
+  receive(DEATH);
+  assert.deepEqual(titles(), [DEATH.title]);
+  assert.ok(!isListed());
+});
+
+test("a stale daemon alerts during a problem, and its notification is closed when it stores again", () => {
+  receive(DEATH);
+  receive({ severity: "critical", title: "State not known", stale: {} });
+  receive(DEATH);
+  assert.deepEqual(titles(), [DEATH.title, "State not known"]);
+  assert.ok(!isListed());
+});
+
+test("a possible loss of data alerts once, also after the problem, but not for a closed incident", () => {
+  const loss = { ...ended(DEATH), impact: { may_have_lost_data: true } };
+  receive(WELL, { incidents: [{ ...loss, id: "old", open: false }, loss] });
+  receive(WELL);
+  assert.deepEqual(titles(), [DEATH.title]);
+  assert.equal(notifications[0].body, "Writes may be lost.");
+});
+
+test("a silence has no effect", () => {
+  const silences = [{ nodes: [] }];
+  page.store.incidents.receive({ severity: "warning", short: SLOW.title, shards: {}, silences });
+  desktop.update();
+  assert.deepEqual(titles(), [SLOW.title]);
+});
+
+test("a page that has the focus or shows the past does not alert, also not afterwards", () => {
+  document.hasFocus = () => true;
+  receive(SLOW);
+  document.hasFocus = () => false;
+  page.isPast = true;
+  receive(DEATH);
+  page.isPast = false;
+  receive(DEATH);
+  assert.deepEqual(titles(), []);
+});
+
+test("the notifications of two daemons of one host do not replace each other", () => {
+  receive(SLOW);
+  document.baseURI = "http://127.0.0.1/test/";
+  new Desktop(page).update();
+  assert.notEqual(notifications[0].tag, notifications[1].tag);
+});
+
+test("a click on a notification brings the tab to the front, and closes the notification", () => {
+  receive(DEATH);
+  let hasFocus = false;
+  globalThis.window = { focus: () => (hasFocus = true) };
+  notifications[0].onclick();
+  assert.deepEqual({ hasFocus, isOpen: isListed() }, { hasFocus: true, isOpen: false });
+});
