@@ -24,11 +24,12 @@ from vizd.config.options import Config
 from vizd.daemon.log_service import known_publishers, open_log
 from vizd.eventlog import segment
 from vizd.eventlog.disk.log import DiskLog
-from vizd.eventlog.marks import PublisherMark, SilenceRequest
+from vizd.eventlog.marks import PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import WindowDraft
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.ingest.registry import Registry
+from vizd.state.stored_publishers import StoredPublishers
 
 HOUR_MS = 3_600_000
 
@@ -99,6 +100,19 @@ class RestartTests(SynchronousTestCase):
         for part in ("state", "insight"):
             restating, _ = self.restart_after(f"UPDATE keyframes SET pieces = zeroblob(9) WHERE part = '{part}'")
             self.assertEqual(restating, [True], part)
+
+    def test_a_node_that_has_not_returned_before_the_next_keyframe_still_has_to_restate(self) -> None:
+        publishers = StoredPublishers()
+        marks = [PublisherMark(PublisherId(1, "one", 7), first_seq=6, last_seq=5, connected=False)]
+        publishers.fold(Window(1, 0, "", WindowDraft(0, 50, [], [], marks), 0))
+        publishers.require_restating()
+        restored = StoredPublishers()
+        restored.restore(publishers.keyframe())
+        registry = Registry()
+        for known in known_publishers(restored):
+            registry.add_stored_publisher(known)
+        stream, _ = registry.connect(marks[0].publisher, next_seq=6, acked_through=5, abort=self.fail)
+        self.assertTrue(stream.known.restate)
 
     @examples(10)
     @given(steps(LOUD, max_size=30), st.lists(SPICES, min_size=1, max_size=5), st.integers(), st.sampled_from([1, 60]))
