@@ -28,6 +28,21 @@ class ScheduleTests(SynchronousTestCase):
         self.assertTrue(self.schedule.is_redundant(at(130)))
         self.assertEqual(self.schedule.kept_from(at(130)), at(129))
 
+    def test_after_a_time_without_a_keyframe_that_of_another_daemon_is_not_enough(self) -> None:
+        self.schedule.note_stream(StreamStart(trimmed_seq=110, keyframe=START))
+        self.schedule.note_stream(StreamStart(trimmed_seq=110, keyframe=at(129)))
+        self.assertFalse(self.schedule.is_redundant(at(130)))
+        self.schedule.note_sent()
+        self.assertTrue(self.schedule.is_redundant(at(130)))
+
+    def test_the_loss_of_the_keyframe_ends_the_wait_after_failures(self) -> None:
+        self.schedule.note_stream(StreamStart(trimmed_seq=99, keyframe=at(100)))
+        self.schedule.note_chosen(at(130))
+        self.schedule.note_failure()
+        self.assertFalse(self.schedule.is_urgent(at(132)))
+        self.schedule.note_stream(StreamStart(trimmed_seq=105, keyframe=START))
+        self.assertTrue(self.schedule.is_urgent(at(132)))
+
     def test_the_time_between_attempts_grows_with_the_size_and_with_each_failure(self) -> None:
         self.schedule.note_stream(StreamStart(trimmed_seq=100, keyframe=START))
         self.schedule.note_size(4 << 20)

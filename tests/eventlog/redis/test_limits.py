@@ -140,6 +140,24 @@ class LimitTests(Logs):
         self.assertTrue((await self.starting_point()).parts)
         self.assertNoResult(late.when_replaced)
 
+    async def test_the_keyframe_of_a_deleted_stream_does_not_end_the_log(self) -> None:
+        await (await self.with_keyframe()).close()
+        self.server.ask("DEL", STREAM)
+        late = await self.opened(self.server.url)
+        await self.until(lambda: late._keyframe_uploader.foreign_seq)
+        await self.append(late, 5)
+        self.assertNoResult(late.when_replaced)
+
+    async def test_it_warns_once_if_a_lost_keyframe_cannot_be_replaced(self) -> None:
+        log = await self.with_keyframe()
+        self.state = random.Random(1).randbytes(900_000)
+        await self.limit_memory(log, free_bytes=400_000)
+        self.server.ask("XTRIM", STREAM, "MAXLEN", "2")
+        with logged() as lines:
+            await self.append(log, 60, length_ms=1_000)
+        first, *later = [level.name for level, text in lines if "can't store a keyframe" in text]
+        self.assertEqual((first, set(later)), ("warn", {"info"}))
+
     async def test_a_start_that_trimming_overtakes_does_not_continue_across_the_gap(self) -> None:
         log = await self.with_keyframe()
         await self.append(log, 200)

@@ -1,8 +1,10 @@
-"""Makes room in a Redis whose memory is full. Each function returns whether it has deleted anything.
+"""Makes room in a Redis whose memory is full.
 
 Windows come before keyframes: a daemon without a keyframe can ask the nodes to restate, but one that can't append
 knows nothing new. All functions raise ``RedisError`` if Redis does not answer.
 """
+
+from collections.abc import Sequence
 
 from twisted.logger import Logger
 
@@ -17,12 +19,10 @@ _logger = Logger("vizd.stream_writer")
 
 MIN_WINDOWS = 2 * PAGE_ENTRIES
 """Windows that always stay in the stream: twice as many as daemons read at once."""
-MIN_WINDOWS_BESIDE_KEYFRAME = MIN_WINDOWS * 3 // 2
-"""Windows that stay when room is made for a keyframe, so that the next append does not displace it."""
-ROOM_FACTOR = 2
-"""While Redis receives a value, it needs up to this many times its size."""
-COMMAND_BYTES = 16 << 10
-"""The memory that Redis needs for a command beside its values: the usual size of its input buffer."""
+ALLOCATOR_FACTOR = 1.25
+"""The allocator of Redis rounds the size of a value up by at most a quarter."""
+COMMAND_BYTES = 64 << 10
+"""The memory that Redis needs beside the values, for the buffers of a connection."""
 
 
 async def make_room_for_window(connection: RedisConnection, epoch: bytes, oldest_id: str, size_bytes: int) -> bool:
@@ -30,18 +30,42 @@ async def make_room_for_window(connection: RedisConnection, epoch: bytes, oldest
 
     :param oldest_id: as in ``StreamLimits``.
     :param size_bytes: the size of the window that Redis has refused.
+    :returns: whether anything was deleted.
     """
-    stream = await read_stream_start(connection, epoch)
-    if await prune_keyframes(connection, epoch, stream.trimmed_seq):
+    if await _prune_lost_keyframes(connection, epoch):
         return True
     if await _trim(connection, TRIM, [epoch.hex(), oldest_id, MIN_WINDOWS]):
         return True
     return await _drop_keyframes(connection, epoch, size_bytes)
 
 
-async def make_room_for_keyframe(connection: RedisConnection, epoch: bytes, size_bytes: int) -> bool:
-    """Delete the oldest windows, if that makes enough room for a keyframe of this size."""
-    return await _trim(connection, TRIM_BYTES, [epoch.hex(), ROOM_FACTOR * size_bytes, MIN_WINDOWS_BESIDE_KEYFRAME])
+async def make_room_for_keyframe(connection: RedisConnection, epoch: bytes, sizes: Sequence[int]) -> bool:
+    """Return whether values of these sizes in bytes fit. The oldest windows are deleted only if that makes them fit."""
+    await _prune_lost_keyframes(connection, epoch)
+    missing_bytes = await _missing_bytes(connection, sizes)
+    return not missing_bytes or await _trim(connection, TRIM_BYTES, [epoch.hex(), missing_bytes, MIN_WINDOWS])
+
+
+async def _missing_bytes(connection: RedisConnection, sizes: Sequence[int]) -> int:
+    """Return how much memory Redis lacks for values of these sizes; 0 if it lacks none, or does not tell."""
+    try:
+        memory = await connection.read_info("memory")
+    except RedisRefusal:
+        # The user of Redis may lack the right to run INFO.
+        return 0
+    max_bytes = int(memory.get("maxmemory", 0))
+    # With another policy, Redis may make room by itself.
+    if not max_bytes or memory.get("maxmemory_policy") != "noeviction":
+        return 0
+    used_bytes = int(memory["used_memory"]) - int(memory.get("mem_not_counted_for_evict", 0))
+    # Redis also allocates an input buffer as large as the value that it receives.
+    needed_bytes = int(ALLOCATOR_FACTOR * (sum(sizes) + max(sizes))) + COMMAND_BYTES
+    return max(0, used_bytes + needed_bytes - max_bytes)
+
+
+async def _prune_lost_keyframes(connection: RedisConnection, epoch: bytes) -> bool:
+    stream = await read_stream_start(connection, epoch)
+    return await prune_keyframes(connection, epoch, stream.trimmed_seq) > 0
 
 
 async def _trim(connection: RedisConnection, script: str, arguments: list[str | bytes | int]) -> bool:
@@ -53,16 +77,8 @@ async def _trim(connection: RedisConnection, script: str, arguments: list[str | 
 
 async def _drop_keyframes(connection: RedisConnection, epoch: bytes, window_bytes: int) -> bool:
     """Delete all keyframes, if that makes room for a window. Otherwise they would stall the log for good."""
-    try:
-        memory = await connection.read_info("memory")
-        counted_bytes = int(memory["used_memory"]) - int(memory.get("mem_not_counted_for_evict", 0))
-        free_bytes = int(memory["maxmemory"]) - counted_bytes
-    except (RedisRefusal, KeyError):
-        # The user may lack the right to run INFO, and a hosted Redis may hide its limit.
-        return False
-    missing_bytes = ROOM_FACTOR * window_bytes + COMMAND_BYTES - free_bytes
-    if missing_bytes <= 0:
-        # Another client has freed memory since the refusal.
+    missing_bytes = await _missing_bytes(connection, [window_bytes])
+    if not missing_bytes:
         return False
     is_deleted = await connection.run_script(DROP_KEYFRAMES, [LOG, KEYFRAMES, FOLDS], [epoch.hex(), missing_bytes])
     if is_deleted:

@@ -69,8 +69,13 @@ class KeyframeSchedule:
         self._earliest_ms = None if lacks_state else 0
         """No keyframe is chosen before this time; ``None``: ``RESTATING_MS`` has not begun yet."""
         self._is_limit_reached = False
+        self._has_state = not lacks_state
+        self._distrusts_others = False
+        """Since the last upload, Redis has been without a keyframe. A daemon that started then lacks the state."""
         self._keyframe_bytes = 0
         self._failures = 0
+        self._doublings = 0
+        """How often the time until an urgent keyframe is doubled."""
 
     # What has happened.
 
@@ -81,10 +86,16 @@ class KeyframeSchedule:
 
     def note_stream(self, stream: StreamStart) -> None:
         """Note what Redis has now. Any daemon may have trimmed the stream or stored a keyframe."""
+        was_lost = self.is_keyframe_lost
         self._stream = stream
+        if self.is_keyframe_lost and not was_lost:
+            self._distrusts_others = self._has_state
+            # The memory of the lost keyframe becomes free, so the next attempt has a better chance.
+            self._doublings = 0
         if stream.keyframe.seq > self._last_stored.seq:
             self._last_stored = stream.keyframe
             self._failures = 0
+            self._doublings = 0
 
     def note_limit_reached(self) -> None:
         """Note that the stream has to be trimmed. It may still be whole, because trimming waits for a keyframe."""
@@ -98,11 +109,21 @@ class KeyframeSchedule:
         """Note the size of the chosen keyframe."""
         self._keyframe_bytes = keyframe_bytes
 
+    def note_sent(self) -> None:
+        """Note that Redis has accepted the chosen keyframe."""
+        self._distrusts_others = False
+
     def note_failure(self) -> None:
         """Note that the chosen keyframe could not be made or stored."""
         self._failures += 1
+        self._doublings = min(self._doublings + 1, MAX_FAILURES)
 
     # What follows from it.
+
+    @property
+    def is_keyframe_lost(self) -> bool:
+        """Whether a daemon that started now would lack the state."""
+        return self._stream.trimmed_seq > 0 and not self._stream.keyframe.seq
 
     def kept_from(self, head: Position) -> Position:
         """Return the position from which the stream has to keep its windows, unless Redis is full."""
@@ -127,7 +148,7 @@ class KeyframeSchedule:
     def is_redundant(self, position: Position) -> bool:
         """Return whether the keyframe at ``position`` need not be stored, because Redis has a recent one."""
         stored_ms = self._stream.keyframe.end_ms
-        if stored_ms is None or self.is_at_risk(position):
+        if stored_ms is None or self._distrusts_others or self.is_at_risk(position):
             return False
         return (position.end_ms or 0) - stored_ms < self._interval_ms
 
@@ -145,6 +166,5 @@ class KeyframeSchedule:
     @property
     def _urgent_interval_ms(self) -> int:
         by_size_ms = self._keyframe_bytes * 1_000 // URGENT_BYTES_PER_S
-        doublings = min(self._failures, MAX_FAILURES)
-        interval_ms = max(by_size_ms, MIN_URGENT_INTERVAL_MS) << doublings
+        interval_ms = max(by_size_ms, MIN_URGENT_INTERVAL_MS) << self._doublings
         return min(interval_ms, self._interval_ms)

@@ -14,7 +14,7 @@ from twisted.internet.defer import ensureDeferred
 from twisted.logger import Logger
 
 from vizd.eventlog.keyframe import STATE, MultipartKeyframe
-from vizd.eventlog.redis.connection import RedisConnection, RedisError, RedisRefusal
+from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.full_memory import make_room_for_keyframe
 from vizd.eventlog.redis.keyframe_schedule import MIN_INTERVAL_MS, KeyframeSchedule, StreamStart
 from vizd.eventlog.redis.keyframes import KeyframeName, prune_keyframes, read_stream_start
@@ -30,8 +30,10 @@ MAX_BYTES = 192 << 20
 add up to 132 MiB, and the rest is for what they have not packed. Redis accepts values of 512 MiB."""
 MAX_SHARED_BYTES = 1 << 20
 """A larger keyframe is sent on an extra connection, because the windows would wait behind it on a slow link."""
+MAX_URGENT_SHARED_BYTES = 32 << 10
+"""The same for an urgent keyframe. Redis may be full, and keeps the buffer for a larger value with the connection."""
 UPLOAD_TIMEOUT_S = MIN_INTERVAL_MS / 1_000
-"""The time for each value on that connection. It is enough for ``MAX_BYTES`` at 30 Mbit/s."""
+"""The time for each value on the extra connection. It is enough for ``MAX_BYTES`` at 30 Mbit/s."""
 CHECK_EVERY_MS = 1_000
 """How often Redis is asked for its keyframe, by the time of the log. No daemon tells the others what it has trimmed."""
 
@@ -41,14 +43,15 @@ ExtraConnection = Callable[[], AbstractAsyncContextManager[RedisConnection]]
 class KeyframeUploader:
     """Runs one upload or check at a time.
 
-    :ivar foreign_seq: the position of the newest keyframe in Redis, until this daemon has chosen one itself.
+    :ivar foreign_seq: the position of the last keyframe of another daemon that was found to be the newest in Redis.
     """
 
     def __init__(self, epoch: bytes, schedule: KeyframeSchedule) -> None:
         self.foreign_seq = 0
         self._epoch = epoch
         self._schedule = schedule
-        self._has_chosen = False
+        self._last_sent_seq = 0
+        self._has_warned = False
         self._chosen: MultipartKeyframe | None = None
         """The complete keyframe whose upload has not begun."""
         self._is_busy = False
@@ -62,7 +65,6 @@ class KeyframeUploader:
                 # It was made while Redis could not be written, as during the start.
                 self._chosen.drop_other_parts()
             self._chosen = keyframe
-            self._has_chosen = True
             self._schedule.note_chosen(head)
         return keyframe
 
@@ -101,7 +103,7 @@ class KeyframeUploader:
         """Tell the schedule what Redis has, and return it."""
         stream = await read_stream_start(connection, self._epoch)
         self._schedule.note_stream(stream)
-        if not self._has_chosen:
+        if stream.keyframe.seq > self._last_sent_seq:
             self.foreign_seq = stream.keyframe.seq
         return stream
 
@@ -114,18 +116,25 @@ class KeyframeUploader:
             if not keyframe.has_failed:
                 has_succeeded = await self._upload_if_needed(connection, extra_connection, keyframe)
         except RedisError as why:
-            _logger.info("can't store a keyframe: {why}", why=why)
+            self._log_failure(why)
         finally:
             keyframe.drop_other_parts()
             if not has_succeeded:
                 self._schedule.note_failure()
+
+    def _log_failure(self, why: RedisError) -> None:
+        if self._schedule.is_keyframe_lost and not self._has_warned:
+            self._has_warned = True
+            _logger.warn("can't store a keyframe: {why}; without one, a restart loses silences and verdicts", why=why)
+        else:
+            _logger.info("can't store a keyframe: {why}", why=why)
 
     async def _upload_if_needed(
         self, connection: RedisConnection, extra_connection: ExtraConnection, keyframe: MultipartKeyframe
     ) -> bool:
         """Store ``keyframe`` unless another daemon has stored one recently. Return whether Redis now has either.
 
-        :raises RedisError: Redis does not answer, or refuses a command.
+        :raises RedisError: Redis does not answer, refuses a command, or has no room.
         """
         position = keyframe.position
         size_bytes = sum(map(len, chain.from_iterable(keyframe.parts.values())))
@@ -137,30 +146,27 @@ class KeyframeUploader:
         other_parts = {part: pieces for part, pieces in keyframe.parts.items() if part != STATE}
         state_blob = msgspec.msgpack.encode({STATE: keyframe.parts[STATE]})
         folds_blob = msgspec.msgpack.encode(other_parts)
-        if max(len(state_blob), len(folds_blob)) > MAX_BYTES:
+        sizes = [len(state_blob), len(folds_blob)]
+        if max(sizes) > MAX_BYTES:
             _logger.warn("can't store a keyframe: it is larger than {limit} MiB", limit=MAX_BYTES >> 20)
             return False
 
+        is_urgent = self._schedule.is_at_risk(position)
+        # A value that does not fit is not even sent, because Redis would refuse windows while it receives that.
+        if is_urgent and not await make_room_for_keyframe(connection, self._epoch, sizes):
+            raise RedisError("the memory of Redis is too small for it: increase its maxmemory")
+
+        name = KeyframeName(self._epoch, position).text()
+        self._last_sent_seq = position.seq
         async with AsyncExitStack() as stack:
-            if size_bytes > MAX_SHARED_BYTES:
+            if size_bytes > (MAX_URGENT_SHARED_BYTES if is_urgent else MAX_SHARED_BYTES):
                 connection = await stack.enter_async_context(extra_connection())
                 connection.allow_silence(UPLOAD_TIMEOUT_S)
-            await self._send_values(connection, position, {KEYFRAMES: state_blob, FOLDS: folds_blob})
+            await connection.call("HSET", KEYFRAMES, name, state_blob)
+            await connection.call("HSET", FOLDS, name, folds_blob)
+            self._schedule.note_sent()
+            self._has_warned = False
             stream = await self._check_stream(connection)
             await prune_keyframes(connection, self._epoch, stream.trimmed_seq)
         # A full Redis may have deleted its windows in the meantime.
         return stream.keyframe.seq >= position.seq
-
-    async def _send_values(self, connection: RedisConnection, position: Position, blobs: dict[str, bytes]) -> None:
-        """Store a keyframe's value in each hash. If it is urgent and Redis is full, make room and try once more."""
-        name = KeyframeName(self._epoch, position).text()
-        unsent_bytes = sum(map(len, blobs.values()))
-        for key, blob in blobs.items():
-            try:
-                await connection.call("HSET", key, name, blob)
-            except RedisRefusal as why:
-                may_make_room = why.is_out_of_memory and self._schedule.is_at_risk(position)
-                if not may_make_room or not await make_room_for_keyframe(connection, self._epoch, unsent_bytes):
-                    raise
-                await connection.call("HSET", key, name, blob)
-            unsent_bytes -= len(blob)

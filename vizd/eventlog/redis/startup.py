@@ -38,7 +38,7 @@ class StartingPoint:
     :ivar segments: the windows before the position.
     :ivar read_point: the end of these windows in the stream.
     :ivar trim_points: the ids of some of these windows, by which they are deleted from the stream when they are old.
-    :ivar unusable_seq: without a keyframe, the position of the newest one that was tried in vain; else 0.
+    :ivar unusable_seq: without a keyframe: those that Redis has up to this position are of no use.
     """
 
     epoch: bytes
@@ -79,7 +79,7 @@ async def find_starting_point(connection: RedisConnection, max_bytes: int) -> St
     first = await read_first_position(connection)
     if first is None:
         # The log is new, or its stream has been deleted or evicted. The next window follows the head in both cases.
-        return StartingPoint(epoch, head)
+        return StartingPoint(epoch, head, unusable_seq=head.seq)
     state_names = await read_names(connection, KEYFRAMES, epoch, first)
     complete_names = await read_names(connection, FOLDS, epoch, first)
     for name in reversed(complete_names):
