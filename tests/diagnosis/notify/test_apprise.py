@@ -2,6 +2,7 @@
 
 import json
 import time
+from io import BytesIO
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs
@@ -45,7 +46,8 @@ class ServiceCase(SynchronousTestCase):
             self.requests.append(request)
             response = requests.Response()
             response.status_code = 200
-            response._content = b"ok" if "slack" in request.url else json.dumps(answer).encode()
+            body = b"ok" if "slack" in request.url else json.dumps(answer).encode()
+            response.raw = BytesIO(body)
             return response
 
         self.patch(HTTPAdapter, "send", send)
