@@ -65,6 +65,10 @@ window.Notification = class {
 }
 document.hasFocus = () => false
 """
+_TEN_SECONDS_LATER = """
+const now = performance.now.bind(performance)
+performance.now = () => now() + 10_000
+"""
 
 
 class WindowSizeTests(DeadNodeCase):
@@ -309,6 +313,8 @@ class BrowserTests(DeadNodeCase):
 
 
 class BackgroundTests(PageTestCase):
+    forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
+
     def test_the_title_and_the_icon_follow_in_a_background_tab_and_the_user_is_notified(self) -> None:
         nodes = [self.connect(number, f"node-{number}") for number in (1, 2, 3)]
         for number, node in enumerate(nodes, 1):
@@ -325,6 +331,11 @@ class BackgroundTests(PageTestCase):
 
         self.tell(self.connect(3, "node-3"), alive(3))
         self.tell(nodes[0], alive(3))
+        page.wait_for("all is well again", lambda: page.driver.title == "All 3 nodes are up - NoriKV")
+        # No further data arrives, so only a timer can close the notification.
+        self.daemon.kill()
+        page.wait_for("the page has no data", lambda: page.driver.title.startswith("No data"))
+        page.run(_TEN_SECONDS_LATER)
         page.wait_for("the notification is closed", lambda: page.run("return window.isClosed"))
         self.assertEqual(page.run("return notifications"), ["Node 3 died"])
 

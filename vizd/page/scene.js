@@ -26,6 +26,8 @@ const DATA_EVERY_MS = 200;
 const TICK_MS = 100;
 /** The longest step of playback, so that a tab that was hidden continues where it was. */
 const MAX_STEP_MS = 1_000;
+/** A desktop notification also goes out of date while no data arrives. */
+const DESKTOP_EVERY_MS = 1_000;
 
 export class Scene {
   /** The pending animation frame, and the timer that will request one. */
@@ -60,6 +62,7 @@ export class Scene {
     const resized = new ResizeObserver(() => this.invalidate());
     for (const id of ["wall", "cluster", "shards", "story-body", "events"]) resized.observe(byId(id));
     setInterval(() => this.#tick(), TICK_MS);
+    setInterval(() => this.desktop.update(), DESKTOP_EVERY_MS);
   }
 
   /** Draw with the next frame: the user waits for it. */

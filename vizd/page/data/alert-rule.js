@@ -2,13 +2,14 @@
  * Decides when the desktop is alerted, and when an alert is out of date. Pure.
  *
  * The text of the summary also changes when a problem is reworded or improves. So this compares facts, such as that
- * writes have stopped. A fact is news if it holds, and did not in the last `MEMORY_MS`.
+ * writes have stopped. A fact is news if it holds, and did not in the last `MEMORY_MS`. With or without news, a critical
+ * summary always has an alert, and stopped writes have one that names them.
  */
 import { FORGOTTEN } from "./cluster-history.js";
 import { lasts, lossText, worstOf } from "./incidents.js";
 import { stopsWrites } from "./stake.js";
 
-/** A fact that returns within this time is no news, so that a flapping problem alerts once. */
+/** A fact that returns within this time is no news, and its alert stays. So a flapping problem alerts once. */
 const MEMORY_MS = 10_000;
 /** A partitioned node still sends data. In a bad network, this verdict moves from node to node every few seconds. */
 const NOT_AWAY = ["up", "partitioned", FORGOTTEN];
@@ -34,7 +35,7 @@ export class AlertRule {
    * @type {{title: string, body: string} | undefined}
    */
   alert;
-  /** The alert is out of date when one of these facts ends. */
+  /** The alert is out of date when one of these facts has been over for `MEMORY_MS`. */
   #claims = [];
   /** The id of the incident that the alert is about; undefined if that is not known. */
   #incidentId;
@@ -54,8 +55,8 @@ export class AlertRule {
     const newFacts = this.#remember(facts, now);
     const announced = head ? this.#takeAnnounced(head) : [];
     const news = newFacts.filter((fact) => !announced.includes(fact));
-    if (news.length) this.#raise(news, situation, head);
-    else if (this.#isOutOfDate(facts, situation, head)) this.#withdraw();
+    if (this.#isOutOfDate(situation, head)) this.#withdraw();
+    if (news.length || this.#lacksAlert(facts)) this.#raise(news, situation, head);
   }
 
   #factsOf(/** @type {Situation} */ { summary, incidents, verdicts }, head) {
@@ -101,19 +102,27 @@ export class AlertRule {
     this.#announcement = awaitsIncident ? situation : undefined;
   }
 
-  #isOutOfDate(facts, /** @type {Situation} */ { incidents }, head) {
-    if (this.#claims.some((fact) => !facts.includes(fact))) return true;
+  #lacksAlert(facts) {
+    if (facts.includes(NO_WRITES)) return !this.#claims.includes(NO_WRITES);
+    return facts.includes(CRITICAL) && !this.alert;
+  }
+
+  #isOutOfDate(/** @type {Situation} */ { incidents }, head) {
+    const isRecent = (fact) => this.#endedAt.has(fact);
+    if (!this.#claims.every(isRecent)) return true;
     // One outage can pass from an incident to the next.
-    if (facts.includes(NO_WRITES)) return false;
+    if (this.#claims.includes(NO_WRITES)) return false;
     // An incident that is missing was merged into another one, in which its problems last.
     const incident = incidents.find(({ id }) => id === this.#incidentId);
-    const isOver = incident !== undefined && !lasts(incident);
+    const isOver = incident !== undefined && !lasts(incident) && !isRecent(headFact(incident));
     // Until another incident heads the summary, that can still name the problem, which may only pause.
     return isOver && head !== undefined;
   }
 
   #withdraw() {
     this.alert = undefined;
+    this.#claims = [];
+    this.#incidentId = undefined;
     this.#announcement = undefined;
   }
 }
@@ -121,9 +130,10 @@ export class AlertRule {
 /** The text of an alert. It is that of the summary, which is enough unless the news is about another incident. */
 function alertFor(news, /** @type {Situation} */ { summary, incidents, verdicts }, head) {
   const others = incidents.filter((incident) => incident !== head);
-  // The summary may even say that all is well again.
   const withLoss = others.find((incident) => news.includes(lossFact(incident)));
-  if (withLoss) return { title: withLoss.title, body: lossText(withLoss) };
+  // The summary may even say that all is well again, so the alert for a loss repeats it only during an outage.
+  const outage = stopsWrites(summary) ? `${summary.title} ${summary.rest}` : "";
+  if (withLoss) return { title: withLoss.title, body: `${lossText(withLoss)} ${outage}`.trim() };
   const factsOfOthers = others.filter(lasts).flatMap((incident) => awayFacts(incident, verdicts));
   const isAboutOthers = factsOfOthers.some((fact) => news.includes(fact));
   const body = isAboutOthers ? `${summary.rest} ${summary.also}`.trim() : summary.rest;
