@@ -101,9 +101,10 @@ class RestartTests(SynchronousTestCase):
             restating, _ = self.restart_after(f"UPDATE keyframes SET pieces = zeroblob(9) WHERE part = '{part}'")
             self.assertEqual(restating, [True], part)
 
-    def test_a_node_that_has_not_returned_before_the_next_keyframe_still_has_to_restate(self) -> None:
+    def test_a_node_that_has_not_returned_before_the_next_keyframe_does_not_send_stored_events_again(self) -> None:
+        publisher = PublisherId(1, "one", 7)
+        marks = [PublisherMark(publisher, first_seq=6, last_seq=5, connected=False)]
         publishers = StoredPublishers()
-        marks = [PublisherMark(PublisherId(1, "one", 7), first_seq=6, last_seq=5, connected=False)]
         publishers.fold(Window(1, 0, "", WindowDraft(0, 50, [], [], marks), 0))
         publishers.require_restating()
         restored = StoredPublishers()
@@ -111,8 +112,9 @@ class RestartTests(SynchronousTestCase):
         registry = Registry()
         for known in known_publishers(restored):
             registry.add_stored_publisher(known)
-        stream, _ = registry.connect(marks[0].publisher, next_seq=6, acked_through=5, abort=self.fail)
-        self.assertTrue(stream.known.restate)
+        # The daemon had stored five events, and was killed before it had acked the last two.
+        stream, _ = registry.connect(publisher, next_seq=4, acked_through=3, abort=self.fail)
+        self.assertEqual((stream.known.stored_through, stream.known.restate), (5, False))
 
     @examples(10)
     @given(steps(LOUD, max_size=30), st.lists(SPICES, min_size=1, max_size=5), st.integers(), st.sampled_from([1, 60]))

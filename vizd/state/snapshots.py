@@ -7,7 +7,7 @@ first step would block the reactor, so both classes put it off until it is neede
 - ``SnapshotDict`` is for data that changes rarely. It copies the whole dict before the next change.
 """
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Any, Generic, TypeVar
 
 import msgspec
@@ -84,15 +84,12 @@ class CopiedDict(dict[K, V]):
             self._encode_for_copy(key)
         return super().pop(key, *default)
 
-    def copy_in_parts(self, without: Collection[K] = ()) -> Iterator[Entries]:
-        """Start a copy of the current content, and return its parts. Each is encoded when it is requested.
-
-        :param without: keys that the copy leaves out.
-        """
+    def copy_in_parts(self) -> Iterator[Entries]:
+        """Start a copy of the current content, and return its parts. Each is encoded when it is requested."""
         # Only one copy can follow the changes, so the rest of the previous one is encoded now.
         for key in list(self._uncopied_keys):
             self._encode_for_copy(key)
-        order = [key for key in self if key not in without] if without else list(self)
+        order = list(self)
         self._uncopied_keys = set(order)
         self._encoded_entries = {}
         # The iterator gets these objects as arguments, because a later copy replaces the attributes.

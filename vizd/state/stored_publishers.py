@@ -56,6 +56,7 @@ class StoredPublishers:
         self._newest_processes: dict[Identity, PublisherId] = {}
         """The newest process of each identity."""
         self._to_restate: set[PublisherId] = set()
+        """Keyframes do not store this."""
 
     def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
         """Iterate over all incarnations, in the order in which they connected."""
@@ -145,13 +146,7 @@ class StoredPublishers:
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe with the current content. Windows can be folded while they are read."""
-        # A keyframe can't say who has yet to restate. But the next daemon asks each incarnation that it does not know.
-        awaited = {publisher for publisher in self._to_restate if self._may_return(publisher)}
-        return _codec.encode_contents(map(_Known, self._known.copy_in_parts(without=awaited)))
-
-    def _may_return(self, publisher: PublisherId) -> bool:
-        stored = self._known.get(publisher)
-        return stored is not None and not stored.connected and not stored.fenced
+        return _codec.encode_contents(map(_Known, self._known.copy_in_parts()))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the content from a keyframe, before the first window is folded.
