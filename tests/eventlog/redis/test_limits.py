@@ -99,6 +99,15 @@ class LimitTests(Logs):
         await self.fill_redis(log)
         self.assertTrue((await self.starting_point()).parts)
 
+    async def test_a_keyframe_stays_if_another_client_has_filled_redis(self) -> None:
+        self.state = random.Random(1).randbytes(900_000)
+        log = await self.with_keyframe()
+        self.server.ask("SETRANGE", "other", str(20 << 20), "x")
+        await self.limit_memory(log, free_bytes=100_000)
+        await self.append(log, 100, size_bytes=4_000)
+        self.assertTrue((await self.starting_point()).parts)
+        self.assertIn("OOM", log.stall.reason)
+
     async def test_the_limit_of_a_daemon_spares_the_windows_after_the_keyframe(self) -> None:
         self.patch(base_log, "MIN_KEPT_WINDOWS", 20)
         log = await self.with_keyframe(max_bytes=100_000)

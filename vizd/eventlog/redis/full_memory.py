@@ -23,6 +23,8 @@ ALLOCATOR_FACTOR = 1.25
 """The allocator of Redis rounds the size of a value up by at most a quarter."""
 COMMAND_BYTES = 64 << 10
 """The memory that Redis needs beside the values, for the buffers of a connection."""
+KEYFRAMES_SHARE = 16
+"""Keyframes are deleted only if they take 1/KEYFRAMES_SHARE of ``maxmemory``. Otherwise something else fills Redis."""
 
 
 async def make_room_for_window(connection: RedisConnection, epoch: bytes, oldest_id: str, size_bytes: int) -> bool:
@@ -42,17 +44,20 @@ async def make_room_for_window(connection: RedisConnection, epoch: bytes, oldest
 async def make_room_for_keyframe(connection: RedisConnection, epoch: bytes, sizes: Sequence[int]) -> bool:
     """Return whether values of these sizes in bytes fit. The oldest windows are deleted only if that makes them fit."""
     await _prune_lost_keyframes(connection, epoch)
-    missing_bytes = await _missing_bytes(connection, sizes)
+    missing_bytes = _missing_bytes(await _read_memory(connection), sizes)
     return not missing_bytes or await _trim(connection, TRIM_BYTES, [epoch.hex(), missing_bytes, MIN_WINDOWS])
 
 
-async def _missing_bytes(connection: RedisConnection, sizes: Sequence[int]) -> int:
-    """Return how much memory Redis lacks for values of these sizes; 0 if it lacks none, or does not tell."""
+async def _read_memory(connection: RedisConnection) -> dict[str, str]:
     try:
-        memory = await connection.read_info("memory")
+        return await connection.read_info("memory")
     except RedisRefusal:
         # The user of Redis may lack the right to run INFO.
-        return 0
+        return {}
+
+
+def _missing_bytes(memory: dict[str, str], sizes: Sequence[int]) -> int:
+    """Return how much memory Redis lacks for values of these sizes; 0 if it lacks none, or does not tell."""
     max_bytes = int(memory.get("maxmemory", 0))
     # With another policy, Redis may make room by itself.
     if not max_bytes or memory.get("maxmemory_policy") != "noeviction":
@@ -76,11 +81,13 @@ async def _trim(connection: RedisConnection, script: str, arguments: list[str | 
 
 
 async def _drop_keyframes(connection: RedisConnection, epoch: bytes, window_bytes: int) -> bool:
-    """Delete all keyframes, if that makes room for a window. Otherwise they would stall the log for good."""
-    missing_bytes = await _missing_bytes(connection, [window_bytes])
+    """Delete all keyframes, if they are why a window has no room. Otherwise they would stall the log for good."""
+    memory = await _read_memory(connection)
+    missing_bytes = _missing_bytes(memory, [window_bytes])
     if not missing_bytes:
         return False
-    is_deleted = await connection.run_script(DROP_KEYFRAMES, [LOG, KEYFRAMES, FOLDS], [epoch.hex(), missing_bytes])
+    min_bytes = max(missing_bytes, int(memory["maxmemory"]) // KEYFRAMES_SHARE)
+    is_deleted = await connection.run_script(DROP_KEYFRAMES, [LOG, KEYFRAMES, FOLDS], [epoch.hex(), min_bytes])
     if is_deleted:
         _logger.warn("the memory of Redis is full: the keyframes were deleted; increase its maxmemory")
     return bool(is_deleted)
