@@ -35,6 +35,15 @@ class ScheduleTests(SynchronousTestCase):
         self.schedule.note_sent()
         self.assertTrue(self.schedule.is_redundant(at(130)))
 
+    def test_a_keyframe_that_may_lack_the_state_is_replaced_urgently(self) -> None:
+        self.schedule.note_stream(StreamStart(trimmed_seq=110, keyframe=START))
+        self.schedule.note_chosen(at(125))
+        self.schedule.note_failure()
+        self.schedule.note_stream(StreamStart(trimmed_seq=110, keyframe=at(129)))
+        self.assertTrue(self.schedule.is_urgent(at(130)))
+        self.schedule.note_sent()
+        self.assertFalse(self.schedule.is_urgent(at(130)))
+
     def test_the_loss_of_the_keyframe_ends_the_wait_after_failures(self) -> None:
         self.schedule.note_stream(StreamStart(trimmed_seq=99, keyframe=at(100)))
         self.schedule.note_chosen(at(130))

@@ -1,8 +1,8 @@
 """Decides when a daemon stores a keyframe in Redis, and which windows the stream keeps for the last one.
 
 Usually a keyframe is *due* after an interval that depends on its size. It is *urgent* if trimming has deleted, or will
-soon delete, windows that the stored one needs. All times are those of the log, so nothing becomes due while Redis
-stores no windows.
+soon delete, windows that the stored one needs, or if that one may lack the state. All times are those of the log, so
+nothing becomes due while Redis stores no windows.
 """
 
 from typing import NamedTuple
@@ -130,7 +130,9 @@ class KeyframeSchedule:
         return self._last_stored if self._failures < MAX_FAILURES else head
 
     def is_at_risk(self, head: Position) -> bool:
-        """Return whether the stored keyframe is lost, or is among the next windows to be trimmed."""
+        """Return whether the stored keyframe is lost, may lack the state, or is among the next windows to be trimmed."""
+        if self._distrusts_others:
+            return True
         trimmed_seq = self._stream.trimmed_seq
         if not trimmed_seq and not self._is_limit_reached:
             return False
@@ -148,7 +150,7 @@ class KeyframeSchedule:
     def is_redundant(self, position: Position) -> bool:
         """Return whether the keyframe at ``position`` need not be stored, because Redis has a recent one."""
         stored_ms = self._stream.keyframe.end_ms
-        if stored_ms is None or self._distrusts_others or self.is_at_risk(position):
+        if stored_ms is None or self.is_at_risk(position):
             return False
         return (position.end_ms or 0) - stored_ms < self._interval_ms
 
