@@ -54,6 +54,9 @@ def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
     """
     if path.endswith((".findings", ".incidents")) and isinstance(current, list):
         recorded, current = ({each["id"]: each for each in items} for items in (recorded, current))
+    if path.endswith(".fsyncs") and isinstance(current, list) and current[-1:] == [None]:
+        # The recorded logs end within their last step. Up to 1.5.13, that had a rate, which was too low.
+        recorded = [*recorded[:-1], None]
     if isinstance(recorded, dict) and isinstance(current, dict):
         for key, value in recorded.items():
             yield from differences(value, current.get(key, "missing"), f"{path}.{key}")

@@ -29,6 +29,14 @@ test("a spike of a second is in the measurements that are computed from events",
   assert.deepEqual([quarters.fsync_p99.length, quarters.fsync_p99.indexOf(400)], [40, 8]);
 });
 
+test("the short steps in a step that is not over have the rate of their fsyncs, and the others keep theirs", () => {
+  const coarse = timeline(BASE, 1_000, [4, 2], { 1: {} });
+  coarse.nodes[0].fsyncs = [4, null];
+  const events = [0, 10, 20, 30, 1_100, 1_300].map((ms) => at(BASE + ms, fsync(1, 5)));
+  const [fine] = fineTimeline([{ events }], coarse, 250).nodes;
+  assert.deepEqual(fine.fsyncs, [4, 4, 4, 4, 4, 4, null, null]);
+});
+
 test("the largest difference from the time before is first, and small ones are left out", () => {
   const [counts, pressure] = [Array(4).fill(100), Array(4).fill(0.2)];
   const earlier = timeline(BASE, 1_000, counts, { 1: { p99: [7, 7, 7, 7] }, 2: { p99: [7, 7, 7, 7], pressure } });

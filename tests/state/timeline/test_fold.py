@@ -197,7 +197,8 @@ class ModelTests(Case):
         durations_ms = [kind["ms"] for kind in self.model.kinds(node, "Wal", "Fsync", from_ms, to_ms)]
         self.assertEqual(values["fsync_max"], max(durations_ms, default=None))
         step_s = (to_ms - from_ms) // 1_000
-        rate = round(len(durations_ms) / step_s, 2) if durations_ms else None
+        is_over = any(window.end_ms >= to_ms for window in self.model.windows)
+        rate = round(len(durations_ms) / step_s, 2) if durations_ms and is_over else None
         self.assertEqual(values["fsyncs"], rate)
         for name, percent in (("fsync_p50", 50), ("fsync_p99", 99)):
             if durations_ms:
@@ -416,6 +417,25 @@ class BoundsTests(Case):
             second += 1
             self.fold(second * 1_000, *fsyncs(5, node=second))
         self.assertEqual(b"".join(between), b"".join(slices))
+
+    def test_a_step_has_no_rate_of_fsyncs_until_it_is_over(self) -> None:
+        for at_ms in range(0, 1_100, 50):
+            self.fold(at_ms, *fsyncs(1))
+        self.assertEqual(self.node(1)["fsyncs"], [20, None])
+        for at_ms in range(1_100, 2_000, 50):
+            self.fold(at_ms, *fsyncs(1))
+        self.assertEqual(self.node(1)["fsyncs"], [20, 20])
+
+    def test_a_step_that_ends_while_the_answer_is_written_has_no_rates(self) -> None:
+        counters = window_event("Lsm.Operations", node=1, owner=0, writes_begun=5)
+        # The counts of this many steps take several slices, and come before the nodes.
+        for second in range(300):
+            self.fold(second * 1_000, *fsyncs(1), counters)
+        slices = timeline_json(self.timeline, self.timeline.steps(step_ms=1_000))
+        first_slice = next(slices)
+        self.fold(299_950, *fsyncs(1))
+        [node] = json.loads(first_slice + b"".join(slices))["nodes"]
+        self.assertEqual((node["fsyncs"][-2:], node["engine_writes"][-2:]), ([1, None], [5, None]))
 
     def test_invalid_fragments_are_ignored(self) -> None:
         facet, text = window_event("Swim.Alive", node=1)

@@ -27,6 +27,10 @@ export function fineTimeline(batches, coarse, stepMs) {
     for (const name of [STORAGE_FIELDS.fsyncs, ...Object.values({ ...REQUEST_FIELDS, ...REPORT_FIELDS })]) {
       fineNode[name] = coarseNode[name] && repeated(coarseNode[name]);
     }
+    // Its last step has no rate of fsyncs until it is over, but most of the shorter steps in it may be over.
+    for (let step = length - partsPerStep; step < length; step++) {
+      if (fineNode.fsyncs && fsyncsMs[step]) fineNode.fsyncs[step] ??= (fsyncsMs[step].length * 1_000) / stepMs;
+    }
     return fineNode;
   });
   return { from: coarse.from, step_ms: stepMs, counts, nodes };

@@ -6,7 +6,7 @@ slices of about equal work. Reading records takes time but makes no text, so suc
 Each array has one value per step, and ``null`` where there is no data.
 
 - ``counts``: events by type. If the log has no window in a step, ``counts`` and ``coverage`` are ``null``.
-- ``fsyncs``: per second.
+- ``fsyncs``: per second, once the step is over.
 - ``fsync_p50``, ``fsync_p99``: milliseconds, with a relative error of at most ``histogram.ERROR``.
 - ``fsync_max``: milliseconds, exact below ``fsync_tally.EXACT_MS``.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
@@ -110,6 +110,8 @@ class _TimelineJson:
         self._from_ms = self._steps.from_s * 1_000
         self._step_ms = self._steps.step_s * 1_000
         self._node_numbers = self._select_nodes(wanted_nodes)
+        self._finished_steps = self._steps.index(timeline.newest_ms // 1_000)
+        """The number of steps that are over when the answer begins. The rate of a later one would be too low."""
 
     def _select_nodes(self, wanted_nodes: Collection[int]) -> list[int]:
         if not self._steps.count:
@@ -208,9 +210,7 @@ class _TimelineJson:
             report = sum_of_reports(record for _, record in step_records)
             values: dict[str, float | None] = dict(zip(REPORT_COLUMNS, report.space or (), strict=False))
             values["disk_probe_ms"] = report.probe_ms
-            # The rate of a step that is not over would be too low.
-            is_over = self._from_ms + (index + 1) * self._step_ms <= self._timeline.newest_ms
-            if is_over and (report.reads or report.writes):
+            if index < self._finished_steps and (report.reads or report.writes):
                 values["engine_reads"] = round(report.reads / steps.step_s, 2)
                 values["engine_writes"] = round(report.writes / steps.step_s, 2)
             for name, value in values.items():
@@ -224,7 +224,8 @@ class _TimelineJson:
             columns["fsync_p50"][index] = p50_ms
             columns["fsync_p99"][index] = p99_ms
             columns["fsync_max"][index] = reading.longest_ms
-            columns["fsyncs"][index] = round(sum(reading.bins.values()) / self._steps.step_s, 2)
+            if index < self._finished_steps:
+                columns["fsyncs"][index] = round(sum(reading.bins.values()) / self._steps.step_s, 2)
         if reading.pressure is not None:
             # The node has sent an f32. Its shortest text is 0.9, where Python would write 0.8999999761581421.
             columns["pressure"][index] = float(f32_text(reading.pressure))
