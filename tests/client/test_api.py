@@ -152,6 +152,20 @@ class ApiTests(TestCase):
         listing = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]"
         self.assertRegex(str(self.error_of(serve_once(self, listing), lambda api: api.stats())), "not a JSON object")
 
+    def test_a_redirect_is_not_followed_and_its_error_advises_the_final_address(self) -> None:
+        for status, location, advice in (
+            *((status, b"https://127.0.0.1:1/a/api/stats", ", https://127.0.0.1:1/a") for status in (301, 302, 303)),
+            *((status, b"https://127.0.0.1:1/api/stats?a=b", ", https://127.0.0.1:1") for status in (307, 308)),
+            (302, b"https://a:secret@127.0.0.1:1/login?secret", " (the redirect leads to https://127.0.0.1:1/login)"),
+            (301, b"http://127.0.0.1:1/api/stats", " (the redirect leads to http://127.0.0.1:1/api/stats)"),
+            (300, b"", ""),
+        ):
+            port = serve_once(self, b"HTTP/1.0 %d \r\nLocation: %s\r\n\r\n" % (status, location))
+            error = self.error_of(port, lambda api: api.stats())
+            self.assertEqual((error.status, error.retryable), (status, False))
+            self.assertIn("this is a redirect", str(error))
+            self.assertEqual(str(error).partition("final address")[2], advice)
+
     def serve_body(self, body: bytes, status: int = 200, missing_bytes: int = 0) -> int:
         length = len(body) + missing_bytes
         return serve_once(self, b"HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n%s" % (status, length, body))

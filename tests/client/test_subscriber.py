@@ -331,6 +331,33 @@ class Cases:
 
         return self.run_with(talk())
 
+    def redirecting_url(self, location: str) -> str:
+        answer = f"HTTP/1.1 301 Moved\r\nLocation: {location}\r\nContent-Length: 0\r\n\r\n"
+        return f"http://127.0.0.1:{serve_once(self, answer.encode())}"
+
+    def test_the_error_for_a_redirect_advises_the_final_address(self) -> Any:
+        async def talk() -> None:
+            for location, advice in (
+                ("https://127.0.0.1:1/ws/events?a=b", ", https://127.0.0.1:1$"),
+                ("wss://127.0.0.1:1/ws/events", ", https://127.0.0.1:1$"),
+                ("/login", r" \(the redirect leads to /login\)$"),
+            ):
+                with self.assertRaisesRegex(DaemonError, f"this is a redirect.*final address{advice}"):
+                    await self.make(self.redirecting_url(location)).__aenter__()
+
+        return self.run_with(talk())
+
+    def test_a_client_with_a_token_follows_no_redirect_to_another_server(self) -> Any:
+        other = ScriptedDaemon(self, [])
+        url = self.redirecting_url(other.url.replace("http", "ws") + "/ws/events")
+
+        async def talk() -> None:
+            with self.assertRaisesRegex(DaemonError, "this is a redirect"):
+                await self.make(url, token="secret").__aenter__()
+            self.assertEqual(other.targets, [])
+
+        return self.run_with(talk())
+
     def test_messages_of_a_newer_daemon_are_skipped_and_an_invalid_one_ends_the_stream(self) -> Any:
         def binary(**message: Any) -> Any:
             return lambda connection: connection.send(msgspec.msgpack.encode(message))
@@ -503,6 +530,16 @@ class AsyncioTests(Cases, TestCase):
 
     def run_with(self, coroutine: Coroutine[Any, Any, None]) -> None:
         asyncio.run(asyncio.wait_for(coroutine, self.timeout))
+
+    def test_without_a_token_it_follows_a_redirect_to_the_websocket_of_another_daemon(self) -> None:
+        other = ScriptedDaemon(self, [{"type": "pong", "timestamp_ms": 7}])
+        url = self.redirecting_url(other.url.replace("http", "ws") + "/ws/events")
+
+        async def talk() -> None:
+            async with self.make(url) as stream:
+                self.assertEqual(await anext(aiter(stream)), Pong(timestamp_ms=7))
+
+        self.run_with(talk())
 
     def test_a_slow_program_is_not_disconnected_by_the_keep_alive(self) -> None:
         daemon = self.daemon()

@@ -5,6 +5,7 @@ The text of each error is one line for the user. Where the remedy is known, the 
 
 import json
 import os
+import re
 import ssl
 
 __all__ = [
@@ -26,6 +27,9 @@ _DEFAULT_REASONS = {
 """By HTTP status, for a refusal that gives no reason."""
 _RETRYABLE_STATUSES = {429, 500, 502, 503, 504}
 """Too many requests, and the errors of a daemon or a proxy that is busy, starting or stopping."""
+_REDIRECT_STATUSES = {300, 301, 302, 303, 307, 308}
+_ENDPOINT = re.compile(r"/(api/.+|health|ws/events)$")
+_USER_OR_QUERY = re.compile(r"(?<=//)[^/]*@|[?#].*")
 _MAX_REASON_LENGTH = 300
 """The server may be another program than norikv-vizd, and its text must not fill the terminal."""
 
@@ -87,14 +91,17 @@ class DaemonError(Exception):
         self.retryable = retryable
 
 
-def from_refusal(where: str, status: int, body: bytes, retry_after: str | None = None) -> DaemonError:
+def from_refusal(where: str, status: int, body: bytes, retry_after: str | None = None, location: str = "") -> DaemonError:
     """Return the error for an HTTP answer with an unexpected status.
 
     :param where: the URL of the request.
     :param retry_after: the ``Retry-After`` header.
+    :param location: the ``Location`` header.
     """
     code, reason = _parse_refusal(body)
-    if not reason:
+    if status in _REDIRECT_STATUSES:
+        reason = _redirect_reason(where, location)
+    elif not reason:
         reason = _DEFAULT_REASONS.get(status, "no reason given")
     retry_after_s = 0.0
     # The header can also be a date, which the daemon never sends.
@@ -107,6 +114,17 @@ def from_refusal(where: str, status: int, body: bytes, retry_after: str | None =
         retryable=status in _RETRYABLE_STATUSES,
         retry_after_s=retry_after_s,
     )
+
+
+def _redirect_reason(where: str, location: str) -> str:
+    """Return the advice for a redirect. It names an address only for the same endpoint with TLS, not for a login."""
+    advice = "this is a redirect, which the client does not follow: use the daemon's final address"
+    target = _USER_OR_QUERY.sub("", location).replace("wss://", "https://")
+    endpoint = _ENDPOINT.search(where)
+    is_loop = target == where.replace("wss://", "https://")
+    if endpoint and target.startswith("https://") and target.endswith(endpoint[0]) and not is_loop:
+        return f"{advice}, {target.removesuffix(endpoint[0])}"
+    return f"{advice} (the redirect leads to {target})" if target else advice
 
 
 def grpc_reason(details: str | None) -> str:

@@ -253,7 +253,8 @@ async def _read_refusal(url: str, response: httpx.Response, pieces: AsyncIterato
         body += piece
         if len(body) > _MAX_REFUSAL_BYTES:
             break
-    return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
+    headers = response.headers
+    return from_refusal(url, response.status_code, body, headers.get("Retry-After"), headers.get("Location", ""))
 
 
 async def _read_lines(url: str, pieces: AsyncIterator[bytes], max_bytes: int) -> AsyncGenerator[bytes, None]:

@@ -12,6 +12,7 @@
 import asyncio
 import contextlib
 from typing import cast
+from urllib.parse import urlsplit
 
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidURI
@@ -115,6 +116,24 @@ class _Connection:
             await self._socket.close()
 
 
+class _Connect(connect):
+    """Follows a redirect only to the same endpoint, and with a token only on the same server. It raises all others."""
+
+    def process_redirect(self, exc: Exception) -> Exception | str:
+        # ``connect`` may remove this header while it processes the redirect.
+        has_token = "Authorization" in dict(self.additional_headers or {})
+        try:
+            target = super().process_redirect(exc)
+        except (InvalidURI, ValueError):
+            return exc
+        if not isinstance(target, str) or target == self.uri:
+            return exc
+        old, new = urlsplit(self.uri), urlsplit(target)
+        is_same_endpoint = new.scheme == old.scheme and new.path.endswith("/ws/events")
+        leaks_token = has_token and new.netloc != old.netloc
+        return target if is_same_endpoint and not leaks_token else exc
+
+
 class Subscriber(Follower):
     """A ``Follower`` for asyncio."""
 
@@ -123,7 +142,7 @@ class Subscriber(Follower):
 
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
         try:
-            socket = await connect(
+            socket = await _Connect(
                 f"{self._address.websocket_url}?{query}",
                 additional_headers=headers,
                 ssl=self._address.tls(),
@@ -135,7 +154,7 @@ class Subscriber(Follower):
                 max_size=MAX_MESSAGE_BYTES,
                 max_queue=MAX_WAITING_MESSAGES,
             )
-        except (InvalidHandshake, InvalidURI, OSError) as error:  # TimeoutError is a subclass of OSError.
+        except (InvalidHandshake, OSError) as error:  # TimeoutError is a subclass of OSError.
             raise handshake_error(self._address, error, self._timeout_s) from None
         return _Connection(socket)
 

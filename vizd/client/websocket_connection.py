@@ -7,7 +7,7 @@ module so that a program meets the same limits and the same errors with both.
 import ssl
 from typing import Protocol
 
-from websockets.exceptions import InvalidHandshake, InvalidStatus, InvalidURI
+from websockets.exceptions import InvalidHandshake, InvalidStatus
 from websockets.frames import CloseCode
 
 from vizd.client.address import Address
@@ -66,10 +66,8 @@ def handshake_error(address: Address, error: Exception, timeout_s: float) -> Dae
     match error:
         case InvalidStatus(response=response):
             body = bytes(response.body or b"")
-            return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
-        case InvalidURI(__context__=InvalidStatus() as redirect):
-            # ``websockets`` has tried to follow a redirect to an HTTP URL, such as a login page.
-            return handshake_error(address, redirect, timeout_s)
+            location = " ".join(response.headers.get_all("Location"))
+            return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"), location)
         case InvalidHandshake(__cause__=EOFError()):
             # A daemon that dies does this, and so does a TCP proxy without its daemon.
             return DaemonError(f"{url} has closed the connection before it answered", retryable=True)
