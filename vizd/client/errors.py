@@ -91,7 +91,9 @@ class DaemonError(Exception):
         self.retryable = retryable
 
 
-def from_refusal(where: str, status: int, body: bytes, retry_after: str | None = None, location: str = "") -> DaemonError:
+def from_refusal(
+    where: str, status: int, body: bytes, retry_after: str | None = None, location: str = ""
+) -> DaemonError:
     """Return the error for an HTTP answer with an unexpected status.
 
     :param where: the URL of the request.

@@ -130,7 +130,7 @@ class KeyframeSchedule:
         return self._last_stored if self._failures < MAX_FAILURES else head
 
     def is_at_risk(self, head: Position) -> bool:
-        """Return whether the stored keyframe is lost, may lack the state, or is among the next windows to be trimmed."""
+        """Return whether the stored keyframe is lost, may lack the state, or will soon lose its windows."""
         if self._distrusts_others:
             return True
         trimmed_seq = self._stream.trimmed_seq

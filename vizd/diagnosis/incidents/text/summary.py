@@ -157,13 +157,12 @@ def _overview(cluster: Cluster) -> Summary:
         # Shards are also ``left`` while the first nodes start after a planned stop.
         if severity is None and not working and (statuses.shards_by_reason["left"] or _is_starting(cluster)):
             severity = "warning"
-        up_clause = _up_clause(cluster, nodes["up"], nodes["total"])
-        shard_clauses = [*_stake_clauses(statuses), *_doubt_clauses(statuses, working)]
+        clauses = [*_stake_clauses(statuses), *_doubt_clauses(statuses, working)]
         # A tab or a notification may show only the first sentence, which must not be an all-clear during a problem.
-        if severity and nodes["up"] and are_all_up:
-            short, *rest = [*shard_clauses, up_clause, *_node_clauses(cluster)]
-        else:
-            short, *rest = [up_clause, *shard_clauses, *_node_clauses(cluster)]
+        up_index = len(clauses) if severity and nodes["up"] and are_all_up else 0
+        clauses.insert(up_index, _up_clause(cluster, nodes["up"], nodes["total"]))
+        clauses += _node_clauses(cluster)
+        short, *rest = clauses
 
     title = short
     if are_all_up and 0 < working == shards["total"]:
