@@ -7,6 +7,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import import_module
+from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -357,6 +358,13 @@ def _print_error_and_exit(
 
     if isinstance(error, CannotStart):
         reason = str(error)
+    elif isinstance(error, PermissionError) and error.filename == ".":
+        # ``twistd`` changes to its ``--rundir``, which is "." by default. A deleted directory has no path.
+        try:
+            directory = str(Path.cwd())
+        except OSError:
+            directory = "."
+        reason = f"this user can't enter the working directory {directory!r}: first change to one that it can use"
     elif options.config.log_level == "debug":
         reason = "".join(traceback.format_exception(kind, error, trace)).rstrip()
     else:

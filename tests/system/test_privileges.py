@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import ssl
+import subprocess
 import sys
 import sysconfig
 import tempfile
@@ -18,7 +19,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
 from tests.support.paths import ROOT
-from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.daemon import RUN_TWISTD, TIMEOUT_S, Daemon, environment
 from tests.support.web.webhook import Webhook
 from vizd.diagnosis.archive.directory import Directory
 from vizd.eventlog.disk.store import Store
@@ -84,6 +85,18 @@ class PrivilegesTests(SynchronousTestCase):
         self.assertGreaterEqual(len(files), 2)
         self.assertEqual({path.stat().st_uid for path in files}, {NOBODY})
         self.assertEqual(daemon.end(), 0)
+
+    def test_a_working_directory_that_the_user_cannot_enter_is_named_in_one_line(self) -> None:
+        directory = self.place / "secrets"
+        ended = subprocess.run(
+            [python_for_all(), "-c", RUN_TWISTD, "-n", "vizd", "--port=0", "--grpc-port=0"],
+            cwd=directory, user=NOBODY, group=NOBODY, extra_groups=[],
+            env=environment(PYTHONPATH=f"{ROOT}:{sysconfig.get_path('purelib')}"),
+            capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
+        )  # fmt: skip
+        problem = f"this user can't enter the working directory '{directory.resolve()}'"
+        self.assertEqual(ended.stderr, f"vizd: {problem}: first change to one that it can use\n")
+        self.assertEqual(ended.returncode, 1)
 
     def test_a_file_of_the_log_that_belongs_to_root_is_named_and_costs_no_data(self) -> None:
         live = self.place / "live"
