@@ -37,6 +37,13 @@ class CommandLineTests(SynchronousTestCase):
         self.assertEqual(parsed("--public-url=http://localhost:9090").warnings(), [])
         self.assertEqual(parsed("--public-url=http://127.0.0.2", "--interface=127.0.0.2").warnings(), [])
 
+    def test_an_allowed_host_that_looks_like_a_wildcard_is_accepted_with_a_warning(self) -> None:
+        for given, host in ((".example.org", ".example.org"), ("0.0.0.0:9090", "0.0.0.0"), ("[::]", "::")):
+            config = parsed(f"--allowed-hosts=viz.example.org,{given}")
+            [warning] = config.warnings()
+            self.assertIn(f"--allowed-hosts: '{host}' is not a wildcard", warning)
+            self.assertEqual(config.allowed_hosts, {"viz.example.org", host})
+
     def test_watched_addresses_add_up(self) -> None:
         config = parsed("--watch=a,b", "--watch", "b,c")
         self.assertEqual(([address.host for address in config.watch], config.warnings()), (["a", "b", "c"], []))

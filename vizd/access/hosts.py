@@ -12,6 +12,7 @@ from typing import NamedTuple
 __all__ = [
     "DEFAULT_PORTS",
     "LOOPBACK_NAMES",
+    "WILDCARDS",
     "Origin",
     "is_allowed_host",
     "join_address",
@@ -23,7 +24,7 @@ __all__ = [
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
 LOOPBACK_NAMES = frozenset({"localhost", "127.0.0.1", "::1"})
-_WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bound
+WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bound
 """The interfaces that mean all addresses of the machine."""
 _MAX_PORT = 65_535
 _MAX_SHOWN_CHARS = 80
@@ -121,7 +122,7 @@ def is_allowed_host(host: str, allowed_hosts: Collection[str], interfaces: Colle
         return True
     # In a container, the daemon does not know the addresses of its published port. Any address is safe to allow,
     # because DNS rebinding needs a name.
-    listens_on_all_addresses = not _WILDCARDS.isdisjoint(interfaces)
+    listens_on_all_addresses = not WILDCARDS.isdisjoint(interfaces)
     return listens_on_all_addresses and _is_address(host)
 
 

@@ -13,7 +13,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from vizd.access.forwarded import Network, parse_network
-from vizd.access.hosts import Origin, is_allowed_host, parse_host, parse_origin
+from vizd.access.hosts import WILDCARDS, Origin, is_allowed_host, parse_host, parse_origin
 from vizd.config import parsers
 from vizd.config.environment import has_comment, is_quoted, rust_log_level, variable_text
 from vizd.diagnosis.findings.thresholds import Thresholds
@@ -388,6 +388,7 @@ class Config:
         return [
             *self.reading_warnings,
             *_access_warnings(self),
+            *_allowed_host_warnings(self),
             *_public_url_warnings(self),
             *_token_warnings(self),
             *_certificate_warnings(self),
@@ -567,6 +568,12 @@ def _access_warnings(config: Config) -> Iterator[str]:
 def _is_exposed(addresses: tuple[str, ...]) -> bool:
     """Return whether other machines can reach a port on these addresses."""
     return any(not ipaddress.ip_address(address).is_loopback for address in addresses)
+
+
+def _allowed_host_warnings(config: Config) -> Iterator[str]:
+    for host in sorted(config.allowed_hosts):
+        if host.startswith(".") or host in WILDCARDS:
+            yield f"--allowed-hosts: {host!r} is not a wildcard: list each name or address that clients use"
 
 
 def _public_url_warnings(config: Config) -> Iterator[str]:
