@@ -1,5 +1,6 @@
 """The page of a cluster with a dead node: what an operator looks for, with unusual browsers, windows and proxies."""
 
+import base64
 import re
 from urllib.parse import parse_qs, urlsplit
 
@@ -88,6 +89,16 @@ class WindowSizeTests(DeadNodeCase):
         last = page.find("[data-shard]")[-1].rect
         self.assertGreater(last["y"] + last["height"], 0.75 * 1440)
         self.assertEqual(page.run("return getComputedStyle(document.body).fontSize"), "14px")
+
+    def test_a_print_has_the_size_of_the_window_so_that_the_plots_are_whole(self) -> None:
+        page = self.open_incident()
+        for width, height in ((1440, 900), (1920, 1080)):
+            page.resize(width, height)
+            pdf = base64.b64decode(page.command("Page.printToPDF", preferCSSPageSize=True)["data"])
+            [box] = re.findall(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", pdf)
+            # A PDF has 72 points to the inch, and CSS has 96 pixels.
+            for points, pixels in zip(box, (width, height), strict=True):
+                self.assertApproximates(float(points) * 96 / 72, pixels, 2)
 
 
 class AdviceTests(PageTestCase):

@@ -26,8 +26,6 @@ const DATA_EVERY_MS = 200;
 const TICK_MS = 100;
 /** The longest step of playback, so that a tab that was hidden continues where it was. */
 const MAX_STEP_MS = 1_000;
-/** A desktop notification also goes out of date while no data arrives. */
-const DESKTOP_EVERY_MS = 1_000;
 
 export class Scene {
   /** The pending animation frame, and the timer that will request one. */
@@ -61,8 +59,13 @@ export class Scene {
     watchTheme(() => this.invalidate());
     const resized = new ResizeObserver(() => this.invalidate());
     for (const id of ["wall", "cluster", "shards", "story-body", "events"]) resized.observe(byId(id));
+    // The plots are drawn for the size of the window, so narrower paper would cut off their newest part.
+    const paper = new CSSStyleSheet();
+    document.adoptedStyleSheets = [paper];
+    window.onbeforeprint = () => paper.replaceSync(`@page { size: ${innerWidth}px ${innerHeight}px; margin: 0 }`);
     setInterval(() => this.#tick(), TICK_MS);
-    setInterval(() => this.desktop.update(), DESKTOP_EVERY_MS);
+    // A desktop notification also goes out of date while no data arrives.
+    setInterval(() => this.desktop.update(), 1_000);
   }
 
   /** Draw with the next frame: the user waits for it. */

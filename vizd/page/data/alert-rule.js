@@ -122,7 +122,6 @@ export class AlertRule {
   #withdraw() {
     this.alert = undefined;
     this.#claims = [];
-    this.#incidentId = undefined;
     this.#announcement = undefined;
   }
 }

@@ -28,8 +28,9 @@ export function fineTimeline(batches, coarse, stepMs) {
       fineNode[name] = coarseNode[name] && repeated(coarseNode[name]);
     }
     // Its last step has no rate of fsyncs until it is over, but most of the shorter steps in it may be over.
+    const fsyncRates = fineNode[STORAGE_FIELDS.fsyncs] ?? [];
     for (let step = length - partsPerStep; step < length; step++) {
-      if (fineNode.fsyncs && fsyncsMs[step]) fineNode.fsyncs[step] ??= (fsyncsMs[step].length * 1_000) / stepMs;
+      if (fsyncsMs[step]) fsyncRates[step] ??= (fsyncsMs[step].length * 1_000) / stepMs;
     }
     return fineNode;
   });
