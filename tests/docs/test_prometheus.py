@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import yaml
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS
@@ -81,6 +82,13 @@ class Alerts(SynchronousTestCase):
         for name, body in re.findall(r"- alert: (\w+)\n(.*?)(?=\n\n|\Z)", ALERTS.read_text(), re.DOTALL):
             self.assertIn(f"runbook: docs/howto/alerts.md#{name.lower()}", body)
             self.assertRegex(body, r"severity: (critical|warning|info)\b")
+
+    def test_the_scrape_job_keeps_our_labels_and_none_of_them_replaces_job_or_instance(self) -> None:
+        [example] = re.findall(r"```yaml\n(.*?)```", (DOCS / "howto/alerts.md").read_text(), re.DOTALL)
+        [job] = yaml.safe_load(example)["scrape_configs"]
+        self.assertIs(job.get("honor_labels"), True)
+        labels = {label for metric in METRICS for label in metric.labels}
+        self.assertEqual(labels & {"job", "instance"}, set())
 
 
 class Dashboard(SynchronousTestCase):
