@@ -479,6 +479,13 @@ class SilenceTests(ScheduleCase):
         self.tick(opened("x", stopped=1))
         self.assertEqual(self.kinds(20, opened("x")), ["info"])
 
+    def test_a_silence_for_nodes_lets_through_the_reminders_of_an_outage(self) -> None:
+        self.situation = Situation(silenced_nodes=frozenset({2}))
+        self.tick(opened("x", stopped=1))
+        self.now_s += 4 * HOUR_S
+        [reminder] = self.during(60)
+        self.assertIn("Reminder", reminder.body)
+
 
 class RestartTests(ScheduleCase):
     def test_nothing_is_repeated_and_nothing_is_lost(self) -> None:
