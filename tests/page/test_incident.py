@@ -90,14 +90,14 @@ class WindowSizeTests(DeadNodeCase):
         self.assertGreater(last["y"] + last["height"], 0.75 * 1440)
         self.assertEqual(page.run("return getComputedStyle(document.body).fontSize"), "14px")
 
-    def test_a_print_has_the_size_of_the_window_so_that_the_plots_are_whole(self) -> None:
+    def test_a_print_is_one_sheet_that_holds_the_window_and_is_at_least_a4(self) -> None:
         page = self.open_incident()
-        for width, height in ((1440, 900), (1920, 1080)):
-            page.resize(width, height)
+        for window, paper in (((1366, 650), (1366, 1932)), ((1080, 1920), (1080, 1920)), ((720, 600), (794, 1123))):
+            page.resize(*window)
             pdf = base64.b64decode(page.command("Page.printToPDF", preferCSSPageSize=True)["data"])
-            [box] = re.findall(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", pdf)
+            [sheet] = re.findall(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", pdf)
             # A PDF has 72 points to the inch, and CSS has 96 pixels.
-            for points, pixels in zip(box, (width, height), strict=True):
+            for points, pixels in zip(sheet, paper, strict=True):
                 self.assertApproximates(float(points) * 96 / 72, pixels, 2)
 
 

@@ -59,10 +59,14 @@ export class Scene {
     watchTheme(() => this.invalidate());
     const resized = new ResizeObserver(() => this.invalidate());
     for (const id of ["wall", "cluster", "shards", "story-body", "events"]) resized.observe(byId(id));
-    // The plots are drawn for the size of the window, so narrower paper would cut off their newest part.
+    // The plots are drawn for the window, so the paper must hold that. A4's width and shape leave room for the story.
     const paper = new CSSStyleSheet();
     document.adoptedStyleSheets = [paper];
-    window.onbeforeprint = () => paper.replaceSync(`@page { size: ${innerWidth}px ${innerHeight}px; margin: 0 }`);
+    window.onbeforeprint = () => {
+      const width = Math.max(innerWidth, 794);
+      const height = Math.max(innerHeight, width * Math.SQRT2);
+      paper.replaceSync(`@page { size: ${width}px ${height}px; margin: 0 }`);
+    };
     setInterval(() => this.#tick(), TICK_MS);
     // A desktop notification also goes out of date while no data arrives.
     setInterval(() => this.desktop.update(), 1_000);

@@ -2,8 +2,7 @@
  * Decides when the desktop is alerted, and when an alert is out of date. Pure.
  *
  * The text of the summary also changes when a problem is reworded or improves. So this compares facts, such as that
- * writes have stopped. A fact is news if it holds, and did not in the last `MEMORY_MS`. With or without news, a critical
- * summary always has an alert, and stopped writes have one that names them.
+ * writes have stopped. A fact is news if it holds, and did not in the last `MEMORY_MS`.
  */
 import { FORGOTTEN } from "./cluster-history.js";
 import { lasts, lossText, worstOf } from "./incidents.js";
@@ -102,6 +101,7 @@ export class AlertRule {
     this.#announcement = awaitsIncident ? situation : undefined;
   }
 
+  /** With or without news, a critical summary needs an alert, and stopped writes need one that names them. */
   #lacksAlert(facts) {
     if (facts.includes(NO_WRITES)) return !this.#claims.includes(NO_WRITES);
     return facts.includes(CRITICAL) && !this.alert;
@@ -130,7 +130,7 @@ export class AlertRule {
 function alertFor(news, /** @type {Situation} */ { summary, incidents, verdicts }, head) {
   const others = incidents.filter((incident) => incident !== head);
   const withLoss = others.find((incident) => news.includes(lossFact(incident)));
-  // The summary may even say that all is well again, so the alert for a loss repeats it only during an outage.
+  // The summary may even say that all is well again. So its text is added only if writes have stopped.
   const outage = stopsWrites(summary) ? `${summary.title} ${summary.rest}` : "";
   if (withLoss) return { title: withLoss.title, body: `${lossText(withLoss)} ${outage}`.trim() };
   const factsOfOthers = others.filter(lasts).flatMap((incident) => awayFacts(incident, verdicts));

@@ -27,7 +27,7 @@ export function fineTimeline(batches, coarse, stepMs) {
     for (const name of [STORAGE_FIELDS.fsyncs, ...Object.values({ ...REQUEST_FIELDS, ...REPORT_FIELDS })]) {
       fineNode[name] = coarseNode[name] && repeated(coarseNode[name]);
     }
-    // Its last step has no rate of fsyncs until it is over, but most of the shorter steps in it may be over.
+    // The last step of `coarse` has no rate of fsyncs until it is over, but shorter steps in it can be over.
     const fsyncRates = fineNode[STORAGE_FIELDS.fsyncs] ?? [];
     for (let step = length - partsPerStep; step < length; step++) {
       if (fsyncsMs[step]) fsyncRates[step] ??= (fsyncsMs[step].length * 1_000) / stepMs;
