@@ -341,6 +341,7 @@ class Cases:
                 ("https://127.0.0.1:1/ws/events?a=b", ", https://127.0.0.1:1$"),
                 ("wss://127.0.0.1:1/ws/events", ", https://127.0.0.1:1$"),
                 ("/login", r" \(the redirect leads to /login\)$"),
+                ("/a\r\nLocation: /b", r" \(the redirect leads to /a /b\)$"),
             ):
                 with self.assertRaisesRegex(DaemonError, f"this is a redirect.*final address{advice}"):
                     await self.make(self.redirecting_url(location)).__aenter__()

@@ -122,16 +122,14 @@ class _Connect(connect):
     def process_redirect(self, exc: Exception) -> Exception | str:
         # ``connect`` may remove this header while it processes the redirect.
         has_token = "Authorization" in dict(self.additional_headers or {})
-        try:
+        with contextlib.suppress(InvalidURI, LookupError, ValueError):  # The header ``Location`` is unusable.
             target = super().process_redirect(exc)
-        except (InvalidURI, ValueError):
-            return exc
-        if not isinstance(target, str) or target == self.uri:
-            return exc
-        old, new = urlsplit(self.uri), urlsplit(target)
-        is_same_endpoint = new.scheme == old.scheme and new.path.endswith("/ws/events")
-        leaks_token = has_token and new.netloc != old.netloc
-        return target if is_same_endpoint and not leaks_token else exc
+            if isinstance(target, str) and target != self.uri:
+                old, new = urlsplit(self.uri), urlsplit(target)
+                is_same_endpoint = new.scheme == old.scheme and new.path.endswith("/ws/events")
+                leaks_token = has_token and new.netloc != old.netloc
+                return target if is_same_endpoint and not leaks_token else exc
+        return exc
 
 
 class Subscriber(Follower):
