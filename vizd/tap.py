@@ -7,7 +7,6 @@ import traceback
 from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import import_module
-from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -361,7 +360,7 @@ def _print_error_and_exit(
     elif isinstance(error, PermissionError) and error.filename == ".":
         # ``twistd`` changes to its ``--rundir``, which is "." by default. A deleted directory has no path.
         try:
-            directory = str(Path.cwd())
+            directory = os.getcwd()  # noqa: PTH109 -- only its text is needed
         except OSError:
             directory = "."
         reason = f"this user can't enter the working directory {directory!r}: first change to one that it can use"

@@ -56,7 +56,6 @@ class StoredPublishers:
         self._newest_processes: dict[Identity, PublisherId] = {}
         """The newest process of each identity."""
         self._to_restate: set[PublisherId] = set()
-        """Keyframes do not store this."""
 
     def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
         """Iterate over all incarnations, in the order in which they connected."""
@@ -71,7 +70,7 @@ class StoredPublishers:
         return {publisher.node for publisher in self._known if publisher.is_real_node}
 
     def require_restating(self) -> None:
-        """Note that the daemon lacks earlier events of all incarnations that are known now."""
+        """Note that the daemon lacks earlier events of all incarnations that are known now. Keyframes do not store this."""
         self._to_restate = set(self._known)
 
     def has_to_restate(self, publisher: PublisherId) -> bool:

@@ -24,7 +24,7 @@ ALLOCATOR_FACTOR = 1.25
 COMMAND_BYTES = 64 << 10
 """The memory that Redis needs beside the values, for the buffers of a connection."""
 KEYFRAMES_SHARE = 16
-"""Keyframes are deleted only if they take 1/KEYFRAMES_SHARE of ``maxmemory``. Otherwise something else fills Redis."""
+"""Keyframes that take less than 1/KEYFRAMES_SHARE of ``maxmemory`` are not deleted: something else fills Redis."""
 
 
 async def make_room_for_window(connection: RedisConnection, epoch: bytes, oldest_id: str, size_bytes: int) -> bool:

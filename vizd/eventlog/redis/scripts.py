@@ -260,14 +260,14 @@ DROP_KEYFRAMES = """
 -- For a full Redis with no windows left to trim. Delete all keyframes if they have at least the given bytes. Return 1
 -- if they were deleted, else 0.
 local log, keyframes, folds = unpack(KEYS)
-local epoch, missing_bytes = ARGV[1], tonumber(ARGV[2])
+local epoch, min_bytes, size_bytes = ARGV[1], tonumber(ARGV[2]), 0
 if redis.call('HGET', log, 'epoch') ~= epoch then return 0 end
 for _, hash in ipairs({keyframes, folds}) do
   for _, name in ipairs(redis.call('HKEYS', hash)) do
-    missing_bytes = missing_bytes - redis.call('HSTRLEN', hash, name)
+    size_bytes = size_bytes + redis.call('HSTRLEN', hash, name)
   end
 end
-if missing_bytes > 0 then return 0 end
+if size_bytes < min_bytes then return 0 end
 redis.call('DEL', keyframes, folds)
 return 1
 """
