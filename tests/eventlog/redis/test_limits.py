@@ -47,6 +47,11 @@ class LimitTests(Logs):
         finally:
             await connection.close()
 
+    async def finish_upload(self, log: RedisLog) -> None:
+        """Wait while a keyframe is replaced. Making room for it can delete the windows of the previous one."""
+        uploader = log._keyframe_uploader
+        await self.until(lambda: not (uploader._is_busy or uploader._chosen or uploader.needs_keyframe_now(log.head)))
+
     async def limit_memory(self, log: RedisLog, free_bytes: int) -> None:
         memory = await log.command_connection().read_info("memory")
         self.server.ask("CONFIG", "SET", "maxmemory", str(int(memory["used_memory"]) + free_bytes))
@@ -85,6 +90,7 @@ class LimitTests(Logs):
         for _ in range(4):
             await self.append(log, 200, size_bytes=4_500)
             self.assertIsNone(log.stall)
+            await self.finish_upload(log)
             self.assertTrue((await self.starting_point()).parts)
 
     async def test_a_keyframe_does_not_stall_a_redis_that_has_room_only_for_windows(self) -> None:
