@@ -70,7 +70,7 @@ class StoredPublishers:
         return {publisher.node for publisher in self._known if publisher.is_real_node}
 
     def require_restating(self) -> None:
-        """Note that the daemon lacks earlier events of all incarnations that are known now. Keyframes do not store this."""
+        """Note that the daemon lacks earlier events of all incarnations that are known now. No keyframe has this."""
         self._to_restate = set(self._known)
 
     def has_to_restate(self, publisher: PublisherId) -> bool:
