@@ -92,7 +92,7 @@ class WindowSizeTests(DeadNodeCase):
 
     def test_a_print_is_one_sheet_that_holds_the_window_and_is_at_least_a4(self) -> None:
         page = self.open_incident()
-        for window, paper in (((1366, 650), (1366, 1932)), ((1080, 1920), (1080, 1920)), ((720, 600), (794, 1123))):
+        for window, paper in (((1366, 650), (1366, 1123)), ((1080, 1920), (1080, 1920)), ((720, 600), (794, 1123))):
             page.resize(*window)
             pdf = base64.b64decode(page.command("Page.printToPDF", preferCSSPageSize=True)["data"])
             [sheet] = re.findall(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", pdf)

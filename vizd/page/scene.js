@@ -59,12 +59,12 @@ export class Scene {
     watchTheme(() => this.invalidate());
     const resized = new ResizeObserver(() => this.invalidate());
     for (const id of ["wall", "cluster", "shards", "story-body", "events"]) resized.observe(byId(id));
-    // The plots are drawn for the window, so the paper must hold that. A4's width and shape leave room for the story.
+    // The plots are drawn for the window, so the paper must hold that. It is at least A4, which the story needs.
     const paper = new CSSStyleSheet();
     document.adoptedStyleSheets = [paper];
     window.onbeforeprint = () => {
       const width = Math.max(innerWidth, 794);
-      const height = Math.max(innerHeight, width * Math.SQRT2);
+      const height = Math.max(innerHeight, 1_123);
       paper.replaceSync(`@page { size: ${width}px ${height}px; margin: 0 }`);
     };
     setInterval(() => this.#tick(), TICK_MS);
