@@ -90,7 +90,7 @@ class PlannedStopTests(Case):
     def test_a_start_in_turn_is_a_warning_and_no_incident(self) -> None:
         self.cluster.wait(60)
         self.assertEqual(
-            self.cluster.said(), "[warning] Node 1 is up. 3 of 3 shards take no writes. Nodes 2 and 3 have left."
+            self.cluster.said(), "[warning] 3 of 3 shards take no writes. Node 1 is up. Nodes 2 and 3 have left."
         )
         self.start_node_2()
         self.cluster.wait(60)
@@ -215,4 +215,4 @@ class RecordedTests(SynchronousTestCase):
                 self.assertIn("Do not stop another node", sample.summary.rest, sample.at_ms)
             if 131_000 <= sample.at_ms <= 137_000:
                 self.assertEqual(sample.writes[1], "unknown", sample.at_ms)
-                self.assertIn("1 of 4 shards probably takes no writes.", sample.summary.rest)
+                self.assertEqual(sample.summary.title, "1 of 4 shards probably takes no writes.")
