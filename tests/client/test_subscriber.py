@@ -340,22 +340,10 @@ class Cases:
             for location, advice in (
                 ("https://127.0.0.1:1/ws/events?a=b", ", https://127.0.0.1:1$"),
                 ("wss://127.0.0.1:1/ws/events", ", https://127.0.0.1:1$"),
-                ("/login", r" \(the redirect leads to /login\)$"),
                 ("/a\r\nLocation: /b", r" \(the redirect leads to /a /b\)$"),
             ):
                 with self.assertRaisesRegex(DaemonError, f"this is a redirect.*final address{advice}"):
                     await self.make(self.redirecting_url(location)).__aenter__()
-
-        return self.run_with(talk())
-
-    def test_a_client_with_a_token_follows_no_redirect_to_another_server(self) -> Any:
-        other = ScriptedDaemon(self, [])
-        url = self.redirecting_url(other.url.replace("http", "ws") + "/ws/events")
-
-        async def talk() -> None:
-            with self.assertRaisesRegex(DaemonError, "this is a redirect"):
-                await self.make(url, token="secret").__aenter__()
-            self.assertEqual(other.targets, [])
 
         return self.run_with(talk())
 
@@ -658,6 +646,18 @@ class TwistedTests(Cases, TestCase):
         with self.assertRaisesRegex(DaemonError, "not valid for this host"):
             async with self.make("https://vizd_2", ca=authority.path):
                 self.fail("the certificate was accepted")
+
+    def test_it_follows_no_redirect(self) -> Any:
+        other = ScriptedDaemon(self, [])
+
+        async def talk() -> None:
+            for location in ("/login", other.url.replace("http", "ws") + "/ws/events"):
+                advice = rf"this is a redirect.*final address \(the redirect leads to {location}\)$"
+                with self.assertRaisesRegex(DaemonError, advice):
+                    await self.make(self.redirecting_url(location), token="secret").__aenter__()
+            self.assertEqual(other.targets, [])
+
+        return self.run_with(talk())
 
     def test_a_connection_may_be_closed_in_the_packet_of_its_handshake(self) -> None:
         client, server, transport = WebSocket("ws://127.0.0.1/ws/events", {}), ServerProtocol(), StringTransport()

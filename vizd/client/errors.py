@@ -11,6 +11,8 @@ import ssl
 __all__ = [
     "GRPC_PORT_ADVICE",
     "DaemonError",
+    "dropped_token_error",
+    "failed_redirect_error",
     "from_refusal",
     "grpc_reason",
     "system_error_text",
@@ -28,6 +30,8 @@ _DEFAULT_REASONS = {
 _RETRYABLE_STATUSES = {429, 500, 502, 503, 504}
 """Too many requests, and the errors of a daemon or a proxy that is busy, starting or stopping."""
 _REDIRECT_STATUSES = {300, 301, 302, 303, 307, 308}
+_FINAL_ADDRESS_ADVICE = "use the daemon's final address"
+_REDIRECT_ADVICE = f"this is a redirect, which the client does not follow: {_FINAL_ADDRESS_ADVICE}"
 _ENDPOINT = re.compile(r"/(api/.+|health|ws/events)$")
 _USER_OR_QUERY = re.compile(r"(?<=//)[^/]*@|[?#].*")
 _MAX_REASON_LENGTH = 300
@@ -110,7 +114,7 @@ def from_refusal(
     if retry_after and retry_after.isdecimal():
         retry_after_s = float(retry_after)
     return DaemonError(
-        f"{where} refused the request with status {status}: {_one_line(reason)}",
+        _refusal_text(where, status, reason),
         status=status,
         code=code,
         retryable=status in _RETRYABLE_STATUSES,
@@ -118,15 +122,45 @@ def from_refusal(
     )
 
 
+def failed_redirect_error(where: str, status: int, location: str) -> DaemonError:
+    """Return the error for a redirect that has led to no daemon. Unlike ``from_refusal``, it never advises the target.
+
+    The parameters are those of ``from_refusal``.
+    """
+    reason = _with_target(_REDIRECT_ADVICE, location)
+    return DaemonError(_refusal_text(where, status, reason), status=status)
+
+
+def dropped_token_error(refusal: DaemonError, location: str) -> DaemonError:
+    """Return the 401 of the server at ``location``, with the reason why that server has not received the token."""
+    advice = f"the client drops the token at a redirect to another host or port: {_FINAL_ADDRESS_ADVICE}"
+    reason = _with_target(advice, location)
+    return DaemonError(f"{refusal}; {_one_line(reason)}", status=refusal.status, code=refusal.code)
+
+
+def _refusal_text(where: str, status: int, reason: str) -> str:
+    return f"{where} refused the request with status {status}: {_one_line(reason)}"
+
+
 def _redirect_reason(where: str, location: str) -> str:
     """Return the advice for a redirect. It names an address only for the same endpoint with TLS, not for a login."""
-    advice = "this is a redirect, which the client does not follow: use the daemon's final address"
-    target = _USER_OR_QUERY.sub("", location).replace("wss://", "https://")
+    target = _shown_target(location)
     endpoint = _ENDPOINT.search(where)
-    is_loop = target == where.replace("wss://", "https://")
+    is_loop = target == _shown_target(where)
     if endpoint and target.startswith("https://") and target.endswith(endpoint[0]) and not is_loop:
-        return f"{advice}, {target.removesuffix(endpoint[0])}"
+        return f"{_REDIRECT_ADVICE}, {target.removesuffix(endpoint[0])}"
+    return _with_target(_REDIRECT_ADVICE, location)
+
+
+def _with_target(advice: str, location: str) -> str:
+    """Return ``advice``, and where the redirect leads if that is known."""
+    target = _shown_target(location)
     return f"{advice} (the redirect leads to {target})" if target else advice
+
+
+def _shown_target(location: str) -> str:
+    """Return a URL without the parts that can have a secret, and with ``https`` for ``wss``."""
+    return _USER_OR_QUERY.sub("", location).replace("wss://", "https://")
 
 
 def grpc_reason(details: str | None) -> str:

@@ -11,12 +11,15 @@
 
 import asyncio
 import contextlib
+from http import HTTPStatus
 from typing import cast
-from urllib.parse import urlsplit
 
 from websockets.asyncio.client import ClientConnection, connect
-from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidURI
+from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidStatus, InvalidURI
+from websockets.http11 import Response
+from websockets.uri import parse_uri
 
+from vizd.client.errors import DaemonError, dropped_token_error, failed_redirect_error
 from vizd.client.follower import Follower
 from vizd.client.websocket_connection import (
     CLOSE_WITHIN_S,
@@ -117,19 +120,51 @@ class _Connection:
 
 
 class _Connect(connect):
-    """Follows a redirect only to the same endpoint, and with a token only on the same server. It raises all others."""
+    """Opens a WebSocket. It follows each redirect that keeps the scheme, and sends no token to another host or port."""
+
+    last_redirect: Response | None = None
+    """The last one that was followed."""
+    has_changed_server = False
+    """Whether a redirect has led to another host or port."""
 
     def process_redirect(self, exc: Exception) -> Exception | str:
-        # ``connect`` may remove this header while it processes the redirect.
-        has_token = "Authorization" in dict(self.additional_headers or {})
-        with contextlib.suppress(InvalidURI, LookupError, ValueError):  # The header ``Location`` is unusable.
+        """Return the URL to try next, or else ``exc``. ``connect`` calls this after each failed handshake."""
+        if not isinstance(exc, InvalidStatus):
+            return exc
+        try:
             target = super().process_redirect(exc)
-            if isinstance(target, str) and target != self.uri:
-                old, new = urlsplit(self.uri), urlsplit(target)
-                is_same_endpoint = new.scheme == old.scheme and new.path.endswith("/ws/events")
-                leaks_token = has_token and new.netloc != old.netloc
-                return target if is_same_endpoint and not leaks_token else exc
-        return exc
+        except (InvalidURI, LookupError, ValueError):
+            # ``Location`` is not a WebSocket URL, occurs twice, or has an invalid host or port.
+            return exc
+        if isinstance(target, Exception):
+            # The answer is not a redirect, or ``websockets`` refuses to follow it.
+            return exc
+
+        old = parse_uri(self.uri)
+        new = parse_uri(target)
+        if new.secure != old.secure:
+            return exc
+        if (new.host, new.port) != (old.host, old.port):
+            self.has_changed_server = True
+            # The token is the only additional header. ``websockets`` before 16.1 would send it to the other server.
+            self.additional_headers = None
+        self.last_redirect = exc.response
+        return target
+
+
+def _is_wrong_target(error: Exception) -> bool:
+    """Return whether the error after a redirect shows that it leads to no daemon, as with a login page or a loop."""
+    match error:
+        case InvalidStatus(response=response):
+            # Any other status keeps its meaning. For example, the 503 of a maintenance page is retried.
+            return response.status_code in (HTTPStatus.OK, HTTPStatus.NOT_FOUND)
+        case InvalidHandshake(__cause__=EOFError()):
+            # A daemon that dies closes the connection without an answer.
+            return False
+        case InvalidHandshake() | UnicodeError():
+            # There are too many redirects, the answer is unreadable, or the host name is invalid.
+            return True
+    return False
 
 
 class Subscriber(Follower):
@@ -139,22 +174,35 @@ class Subscriber(Follower):
     """Ends the newest wait before a reconnect."""
 
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
+        attempt = _Connect(
+            f"{self._address.websocket_url}?{query}",
+            additional_headers=headers,
+            ssl=self._address.tls(),
+            proxy=None,  # A proxy could read the token.
+            compression=None,
+            open_timeout=self._timeout_s,
+            close_timeout=CLOSE_WITHIN_S,
+            ping_interval=None,  # ``_Connection`` sends the pings.
+            max_size=MAX_MESSAGE_BYTES,
+            max_queue=MAX_WAITING_MESSAGES,
+        )
         try:
-            socket = await _Connect(
-                f"{self._address.websocket_url}?{query}",
-                additional_headers=headers,
-                ssl=self._address.tls(),
-                proxy=None,  # A proxy could read the token.
-                compression=None,
-                open_timeout=self._timeout_s,
-                close_timeout=CLOSE_WITHIN_S,
-                ping_interval=None,  # ``_Connection`` sends the pings.
-                max_size=MAX_MESSAGE_BYTES,
-                max_queue=MAX_WAITING_MESSAGES,
-            )
-        except (InvalidHandshake, OSError) as error:  # TimeoutError is a subclass of OSError.
-            raise handshake_error(self._address, error, self._timeout_s) from None
+            socket = await attempt
+        except (InvalidHandshake, OSError, UnicodeError) as error:  # TimeoutError is a subclass of OSError.
+            raise self._connection_error(attempt, error, has_token="Authorization" in headers) from None
         return _Connection(socket)
+
+    def _connection_error(self, attempt: _Connect, error: Exception, *, has_token: bool) -> DaemonError:
+        """Return the error for a failed attempt. It names a followed redirect if that is the cause."""
+        redirect = attempt.last_redirect
+        if redirect is not None and _is_wrong_target(error):
+            location = redirect.headers["Location"]
+            return failed_redirect_error(self._address.websocket_url, redirect.status_code, location)
+        failure = handshake_error(self._address, error, self._timeout_s)
+        has_dropped_token = has_token and attempt.has_changed_server
+        if has_dropped_token and failure.status == HTTPStatus.UNAUTHORIZED:
+            return dropped_token_error(failure, attempt.uri)
+        return failure
 
     async def _wait_for_retry(self, seconds: float) -> None:
         self._wait_ended = asyncio.Event()

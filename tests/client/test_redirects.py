@@ -1,0 +1,149 @@
+"""The redirects that ``Subscriber`` follows. ``.ci/run`` also runs this with the lowest version of ``websockets``."""
+
+import asyncio
+import ssl
+import threading
+from pathlib import Path
+from typing import Any
+
+from twisted.trial.unittest import SynchronousTestCase
+from websockets.http11 import Request, Response
+from websockets.sync.server import ServerConnection, serve
+
+from tests.support.certificates import Authority
+from tests.support.web.scripted_daemon import serve_once
+from vizd.client.errors import DaemonError
+from vizd.client.messages import Disconnected, Message, Pong
+from vizd.client.subscriber import Subscriber
+
+ACCEPT = 101
+PONG = Pong(timestamp_ms=7)
+BEARER = "Bearer secret"
+
+
+class Server:
+    """Sends ``PONG`` on each WebSocket that it accepts, and then closes it.
+
+    :ivar answers: for each further request, a status or the location of a redirect. The last one is repeated.
+    :ivar paths: the path of each request so far.
+    :ivar tokens: the ``Authorization`` header of each.
+    """
+
+    def __init__(self, case: SynchronousTestCase, *answers: int | str, tls: ssl.SSLContext | None = None) -> None:
+        self.answers = list(answers)
+        self.paths: list[str] = []
+        self.tokens: list[str | None] = []
+        server = serve(self._send_pong, "127.0.0.1", 0, process_request=self._answer, ssl=tls)
+        self.port = server.socket.getsockname()[1]
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
+        self.endpoint = self.url.replace("http", "ws") + "/ws/events"
+        thread = threading.Thread(target=server.serve_forever)
+        thread.start()
+        case.addCleanup(thread.join)
+        case.addCleanup(server.shutdown)
+
+    def _answer(self, connection: ServerConnection, request: Request) -> Response | None:
+        self.paths.append(request.path.partition("?")[0])
+        self.tokens.append(request.headers.get("Authorization"))
+        answer = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
+        if answer == ACCEPT:
+            return None
+        if isinstance(answer, int):
+            return connection.respond(answer, "")
+        redirect = connection.respond(302, "")
+        redirect.headers["Location"] = answer
+        return redirect
+
+    def _send_pong(self, connection: ServerConnection) -> None:
+        connection.send('{"type":"pong","timestamp_ms":7}')
+
+
+def read(server: Server, count: int = 1, **options: Any) -> list[Message]:
+    """Return the first ``count`` messages of a ``Subscriber`` with these options."""
+
+    async def subscribe() -> list[Message]:
+        async with asyncio.timeout(60), Subscriber(server.url, **options) as stream:
+            messages = aiter(stream)
+            return [await anext(messages) for _ in range(count)]
+
+    return asyncio.run(subscribe())
+
+
+class FollowTests(SynchronousTestCase):
+    def test_any_path_of_the_same_server_gets_the_token(self) -> None:
+        # An empty location means the same URL.
+        for location, path in (("/stream", "/stream"), ("events/", "/ws/events/"), ("", "/ws/events")):
+            server = Server(self, location, ACCEPT)
+            self.assertEqual(read(server, token="secret"), [PONG])
+            self.assertEqual(server.paths, ["/ws/events", path])
+            self.assertEqual(server.tokens, [BEARER, BEARER])
+
+    def test_another_port_gets_no_token_even_after_its_own_redirect(self) -> None:
+        other = Server(self, "/stream", ACCEPT)
+        self.assertEqual(read(Server(self, other.endpoint), token="secret"), [PONG])
+        self.assertEqual(other.tokens, [None, None])
+
+    def test_another_host_gets_no_token(self) -> None:
+        server = Server(self)
+        server.answers = [f"ws://localhost:{server.port}/ws/events", ACCEPT]
+        self.assertEqual(read(server, token="secret"), [PONG])
+        self.assertEqual(server.tokens, [BEARER, None])
+
+    def test_the_stream_continues_with_its_token_after_a_maintenance_page(self) -> None:
+        maintenance = Server(self, 503)
+        server = Server(self, ACCEPT, f"ws://127.0.0.1:{maintenance.port}/maintenance", ACCEPT)
+        messages = read(server, 4, token="secret")
+        self.assertEqual([type(message) for message in messages], [Pong, Disconnected, Disconnected, Pong])
+        self.assertIn("status 503", messages[2].reason)
+        self.assertEqual(server.tokens, [BEARER] * 3)
+
+
+class ErrorTests(SynchronousTestCase):
+    def assert_advice(self, server: Server, target: str, **options: Any) -> None:
+        error = self.assertRaises(DaemonError, read, server, **options)
+        self.assertIn(f"use the daemon's final address (the redirect leads to {target})", str(error))
+        self.assertEqual((error.status, error.retryable), (302, False))
+
+    def test_a_redirect_to_a_web_page_or_a_missing_path_is_named(self) -> None:
+        for status in (200, 404):
+            self.assert_advice(Server(self, "/login?secret", status), "/login")
+
+    def test_a_loop_is_named(self) -> None:
+        self.assert_advice(Server(self, "/loop"), "/loop")
+
+    def test_an_invalid_location_is_named(self) -> None:
+        for location in ("ws://127.0.0.1:port/", "ws://127.0.0..1/", "ws://[::1/"):
+            self.assert_advice(Server(self, location), location)
+
+    def test_a_target_that_closes_the_connection_can_be_retried(self) -> None:
+        server = Server(self, f"ws://127.0.0.1:{serve_once(self, b'')}/ws/events")
+        self.assertTrue(self.assertRaises(DaemonError, read, server).retryable)
+
+    def test_a_401_says_if_the_token_was_dropped(self) -> None:
+        other = Server(self, 401)
+        for location, token, is_dropped in (
+            (other.endpoint, "secret", True),
+            (other.endpoint, None, False),
+            ("/stream", "secret", False),
+        ):
+            error = self.assertRaises(DaemonError, read, Server(self, location, 401), token=token)
+            self.assertEqual(error.status, 401)
+            self.assertEqual("drops the token" in str(error), is_dropped, error)
+
+    def tls(self) -> tuple[ssl.SSLContext, Path]:
+        """Return the context of a server, and the file of its authority."""
+        authority = Authority(Path(self.mktemp()).absolute())
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*authority.signed("127.0.0.1"))
+        return context, authority.path
+
+    def test_a_redirect_out_of_tls_is_not_followed(self) -> None:
+        context, ca = self.tls()
+        plain = Server(self, ACCEPT)
+        self.assert_advice(Server(self, plain.endpoint, tls=context), plain.endpoint, ca=ca)
+        self.assertEqual(plain.paths, [])
+
+    def test_an_endpoint_that_has_failed_is_not_advised_as_the_final_address(self) -> None:
+        context, ca = self.tls()
+        other = Server(self, 404, tls=context)
+        self.assert_advice(Server(self, other.endpoint, tls=context), f"{other.url}/ws/events", ca=ca)
