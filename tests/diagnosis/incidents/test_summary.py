@@ -53,7 +53,7 @@ class SummaryTests(ScriptedTests):
             leaders=[], thresholds=parse_thresholds('{"shard-without-leader": {"enabled": false}}')
         )
         cluster.wait(20)
-        self.assertEqual(cluster.said(), "[critical] 12 of 12 shards take no writes. All 3 nodes are up.")
+        self.assertEqual(cluster.said(), "[critical] 12 of 12 shards take no writes.")
         self.assertEqual(cluster.incidents.summary().short, "12 of 12 shards take no writes")
 
     def test_shards_that_are_not_open_yet_are_no_doubt_if_another_one_takes_writes(self) -> None:
@@ -82,7 +82,7 @@ class SummaryTests(ScriptedTests):
         cluster.open_shards(1, 2, 3)
         cluster.wait(2)
         doubt = "It is not known whether 12 of 12 shards take writes."
-        self.assertEqual(cluster.said(), f"[warning] {doubt} All 3 nodes are up.")
+        self.assertEqual(cluster.said(), f"[warning] {doubt}")
         cluster.send(cluster.election(1, 0, 2))
         cluster.wait(1)
         self.assertIsNone(cluster.incidents.summary().severity)

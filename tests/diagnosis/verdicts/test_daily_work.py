@@ -89,9 +89,7 @@ class PlannedStopTests(Case):
 
     def test_a_start_in_turn_is_a_warning_and_no_incident(self) -> None:
         self.cluster.wait(60)
-        self.assertEqual(
-            self.cluster.said(), "[warning] 3 of 3 shards take no writes. Node 1 is up. Nodes 2 and 3 have left."
-        )
+        self.assertEqual(self.cluster.said(), "[warning] 3 of 3 shards take no writes. Nodes 2 and 3 have left.")
         self.start_node_2()
         self.cluster.wait(60)
         self.start(3)

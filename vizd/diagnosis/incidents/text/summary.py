@@ -158,9 +158,11 @@ def _overview(cluster: Cluster) -> Summary:
         if severity is None and not working and (statuses.shards_by_reason["left"] or _is_starting(cluster)):
             severity = "warning"
         clauses = [*_stake_clauses(statuses), *_doubt_clauses(statuses, working)]
-        # A tab or a notification may show only the first sentence, which must not be an all-clear during a problem.
-        up_index = len(clauses) if severity and nodes["up"] and are_all_up else 0
-        clauses.insert(up_index, _up_clause(cluster, nodes["up"], nodes["total"]))
+        # During a problem, "all nodes are up" would be the title of a tab, or the red sentence of the page.
+        is_all_clear = are_all_up and nodes["up"] > 0
+        reports_problem = severity is not None and bool(clauses)
+        if not (is_all_clear and reports_problem):
+            clauses.insert(0, _up_clause(cluster, nodes["up"], nodes["total"]))
         clauses += _node_clauses(cluster)
         short, *rest = clauses
 
