@@ -17,6 +17,18 @@ _IN_VIEW = """
 const {top, bottom, left, right} = document.querySelector(arguments[0]).getBoundingClientRect()
 return top >= 0 && left >= 0 && bottom <= innerHeight && right <= innerWidth
 """
+_COUNT_UNCOVERED = """
+const isUncovered = row => {
+    const {left, bottom} = row.getBoundingClientRect()
+    return row.contains(document.elementFromPoint(left + 2, bottom - 2))
+}
+return [...document.querySelectorAll(arguments[0])].filter(isUncovered).length
+"""
+_DRAWN_PLOTS_HEIGHT = """
+// The page notices a new size in one frame, and is drawn for it in the next.
+const frame = () => new Promise(requestAnimationFrame)
+return frame().then(frame).then(frame).then(() => document.querySelector('#rows').clientHeight)
+"""
 
 _SELECT_BEGIN = """
 const text = [...document.querySelector(arguments[0]).childNodes].find(each => each.data?.startsWith('The'))
@@ -90,15 +102,29 @@ class WindowSizeTests(DeadNodeCase):
         self.assertGreater(last["y"] + last["height"], 0.75 * 1440)
         self.assertEqual(page.run("return getComputedStyle(document.body).fontSize"), "14px")
 
-    def test_a_print_is_one_sheet_that_holds_the_window_and_is_at_least_a4(self) -> None:
+    def test_the_plots_make_room_for_a_chosen_table_and_take_it_back(self) -> None:
         page = self.open_incident()
-        for window, paper in (((1366, 650), (1366, 1123)), ((1080, 1920), (1080, 1920)), ((720, 600), (794, 1123))):
+        # In the lower window, the page scrolls.
+        for window in ((1536, 730), (1366, 650)):
+            page.resize(*window)
+            page.wait_for("the whole grid is in view", lambda: page.run(_COUNT_UNCOVERED, ".grid-rows p") == 3)
+            plots_height = page.run(_DRAWN_PLOTS_HEIGHT)
+            page.shown("#shards-table").click()
+            page.wait_for("four shards are in view", lambda: page.run(_COUNT_UNCOVERED, ".scroller tbody tr") >= 4)
+            self.assertLess(page.run(_DRAWN_PLOTS_HEIGHT), plots_height)
+            page.shown("#shards-leaders").click()
+            self.assertEqual(page.run(_DRAWN_PLOTS_HEIGHT), plots_height)
+
+    def test_a_print_is_one_sheet_with_room_for_the_window_the_story_and_a_header(self) -> None:
+        page = self.open_incident()
+        for window, paper in (((1366, 650), (1446, 1680)), ((1080, 1920), (1160, 2000)), ((720, 600), (874, 1680))):
             page.resize(*window)
             pdf = base64.b64decode(page.command("Page.printToPDF", preferCSSPageSize=True)["data"])
             [sheet] = re.findall(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", pdf)
             # A PDF has 72 points to the inch, and CSS has 96 pixels.
             for points, pixels in zip(sheet, paper, strict=True):
                 self.assertApproximates(float(points) * 96 / 72, pixels, 2)
+        self.assertEqual(page.run("return document.adoptedStyleSheets[0].cssRules[0].style.margin"), "40px")
 
 
 class AdviceTests(PageTestCase):

@@ -18,6 +18,7 @@ import { Share } from "./story/share.js";
 import { Story } from "./story/story.js";
 import { byId, setAttribute, setAttributes, setHidden } from "./ui/dom.js";
 import { measure } from "./ui/layout.js";
+import { fitPaperToWindow } from "./ui/print.js";
 import { readTheme, watchTheme } from "./ui/theme.js";
 
 /** New data is drawn at this interval; user actions are drawn immediately. */
@@ -59,14 +60,7 @@ export class Scene {
     watchTheme(() => this.invalidate());
     const resized = new ResizeObserver(() => this.invalidate());
     for (const id of ["wall", "cluster", "shards", "story-body", "events"]) resized.observe(byId(id));
-    // The plots are drawn for the window, so the paper must hold that. It is at least A4, which the story needs.
-    const paper = new CSSStyleSheet();
-    document.adoptedStyleSheets = [paper];
-    window.onbeforeprint = () => {
-      const width = Math.max(innerWidth, 794);
-      const height = Math.max(innerHeight, 1_123);
-      paper.replaceSync(`@page { size: ${width}px ${height}px; margin: 0 }`);
-    };
+    fitPaperToWindow();
     setInterval(() => this.#tick(), TICK_MS);
     // A desktop notification also goes out of date while no data arrives.
     setInterval(() => this.desktop.update(), 1_000);
@@ -169,7 +163,10 @@ export class Scene {
     }
     // Reading a size after a change makes the browser compute the layout again. So sizes are read here, before the
     // changes, and by the story and the table of events, which are drawn last.
-    page.sizes = measure(page.isPhone, model.nodes, model.shards.length, this.shards.pictureOf(model));
+    page.sizes = measure(page.isPhone, model.nodes, model.shards.length, {
+      picture: this.shards.pictureOf(model),
+      isTableChosen: page.shardView === "table",
+    });
     this.header.draw();
     setHidden(byId("empty"), !page.isEmpty);
     document.documentElement.style.setProperty("--gutter", `${page.sizes.x}px`);

@@ -55,9 +55,11 @@ function screenOf(isPhone, isLarge) {
 
 /**
  * Return the sizes for this frame. The plots start at `x` and are `width` wide; `total` includes names and values.
- * @param {"lanes" | "heat"} [picture] what is below the nodes, if it is a picture over time
+ * @param {object} below what is below the nodes
+ * @param {"lanes" | "heat"} [below.picture] its name, if it is a picture over time
+ * @param {boolean} below.isTableChosen whether the user has chosen the table of shards
  */
-export function measure(isPhone, nodes, shardCount, picture) {
+export function measure(isPhone, nodes, shardCount, { picture, isTableChosen }) {
   const isLarge = innerWidth >= LARGE_WIDTH && innerHeight >= LARGE_HEIGHT;
   const screen = screenOf(isPhone, isLarge);
   const padding = screen === PHONE || screen === SMALL ? NARROW_PADDING : WIDE_PADDING;
@@ -69,7 +71,7 @@ export function measure(isPhone, nodes, shardCount, picture) {
     x: screen.gutter,
     width,
     total,
-    height: cluster.clientHeight,
+    height: isPhone ? cluster.clientHeight : heightInWindow(cluster),
     row: screen.row,
     cell: screen.cell,
     nameLine: isPhone ? PHONE_NAME_LINE : 0,
@@ -87,19 +89,29 @@ export function measure(isPhone, nodes, shardCount, picture) {
     const least = picture === "lanes" ? THIN_ROW_HEIGHT : MIN_ROW_HEIGHT;
     return { ...sizes, row: clamp(Math.floor(ROWS_ABOVE_PICTURE / nodes.length), least, screen.row) };
   }
-  return { ...sizes, ...fittedHeights(sizes, nodes) };
+  const hasTable = isTableChosen || !sizes.hasGrid;
+  return { ...sizes, ...fittedHeights(sizes, nodes, hasTable) };
 }
 
-/** Return the heights `row` and `cell` with which nodes and shards fill the page. */
-function fittedHeights({ height, row, cell, hasGrid }, nodes) {
+/**
+ * Return the height that the window has for `cluster`. In a low window, the page scrolls and grows with its content.
+ * Plots that were fitted to that height would enlarge the page, and then themselves.
+ */
+function heightInWindow(cluster) {
+  const overflow = Math.max(0, byId("page").clientHeight - innerHeight);
+  return cluster.clientHeight - overflow;
+}
+
+/** Return the heights `row` and `cell` with which nodes and shards fill the window. */
+function fittedHeights({ height, row, cell }, nodes, hasTable) {
   let free = height - FIXED_HEIGHT;
   if (nodes.some((node) => node.isWatched)) free -= WATCHED_NOTE;
   const count = Math.min(MAX_ROWS, nodes.length);
   // The grid gets its usual share of the height, and the plots get the rest.
   const gridHeight = (free * cell) / (row + cell);
   const fittedCell = clamp(Math.floor(gridHeight / count), MIN_CELL_HEIGHT, cell);
-  const shardsHeight = hasGrid ? count * fittedCell : count * BAR + LEAST_TABLE;
-  const maxRowHeight = hasGrid ? MAX_ROW_HEIGHT : row;
+  const shardsHeight = hasTable ? count * BAR + LEAST_TABLE : count * fittedCell;
+  const maxRowHeight = hasTable ? row : MAX_ROW_HEIGHT;
   const fittedRow = clamp(Math.floor((free - shardsHeight) / count), MIN_ROW_HEIGHT, maxRowHeight);
   return { row: fittedRow, cell: fittedCell };
 }
