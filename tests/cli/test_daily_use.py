@@ -48,6 +48,15 @@ class TimeTests(SynchronousTestCase):
         self.assertEqual(clock(end), "2023-11-14T22:20:00.000Z")
 
 
+class ShardLoadTests(SynchronousTestCase):
+    def test_a_load_below_1_has_decimals(self) -> None:
+        table = ShardTable({}, {1: "up"}, {})
+        status = {"shard": 1, "state": "led", "leader": 1, "replicas": [], "writes": "yes", "writes_reason": "majority"}
+        for per_s, text in ((0.0, "0"), (0.02, "0.02"), (0.25, "0.25"), (0.5, "0.5"), (1.25, "1"), (1240.0, "1,240")):
+            _, line = table.lines([status | {"reads_per_s": per_s, "writes_per_s": per_s}], 200)
+            self.assertIn(f" {text} reads/s, {text} writes/s", line.plain)
+
+
 class ShardOrderTests(SynchronousTestCase):
     def test_each_column_has_the_worst_first_and_unknown_values_last(self) -> None:
         def row(shard: int, leader: int | None, writes: str, reason: str, nodes: list[int], **more: Any) -> Any:

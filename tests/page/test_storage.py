@@ -36,6 +36,7 @@ class StorageTests(PageTestCase):
         yield window_event("Lsm.DiskProbe", 1, None, at_ms, node=1, ms=4, free_bytes=free_bytes, total_bytes=8 << 30)
         yield window_event("Lsm.Operations", 1, 7, at_ms, node=1, reads_begun=30, writes_begun=400)
         if second == 2:
+            yield window_event("Lsm.Operations", 1, 8, at_ms, node=1, reads_begun=1, reads_ended=1)
             yield window_event("Raft.LeaderElected", 1, None, at_ms, shard=7, node=1, term=4)
             yield window_event("Compaction.Start", 1, 7, at_ms, node=1, level=0)
         if second in (5, 8):
@@ -84,3 +85,5 @@ class StorageTests(PageTestCase):
         page.wait_for(
             "the hot shard is first", lambda: re.match(r"(?s)7\D.*30 \+ 400", page.text(".scroller tbody tr"))
         )
+        quiet_load = page.text('.scroller tr:has([data-shard="8"]) td:last-child')
+        self.assertRegex(quiet_load, r"^0\.0[56] \+ 0$", "it has had one read in about 18 s")

@@ -280,7 +280,14 @@ class ShardTable:
 def _load_cell(row: Row) -> str:
     if row.get("writes_per_s") is None:
         return UNKNOWN
-    return f"{row['reads_per_s']:,.0f} reads/s, {row['writes_per_s']:,.0f} writes/s"
+    return f"{_load_text(row['reads_per_s'])} reads/s, {_load_text(row['writes_per_s'])} writes/s"
+
+
+def _load_text(per_s: float) -> str:
+    """Return ``1,240`` or ``0.25``. A load below 1 has up to two decimals, so that a quiet shard does not look idle."""
+    if per_s < 1:
+        return f"{round(per_s, 2):g}"
+    return f"{per_s:,.0f}"
 
 
 def _highest_first(value: float | None) -> tuple[bool, float]:

@@ -6,7 +6,7 @@ import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, tableRows } from "../data/shard-table.js";
 import { shortLabel } from "../text/names.js";
-import { UNKNOWN, formatCount, formatMs, formatPercent } from "../text/numbers.js";
+import { UNKNOWN, formatCount, formatMs, formatPercent, isKnown } from "../text/numbers.js";
 import {
   add,
   element,
@@ -176,7 +176,7 @@ export class ShardTable {
     setPieces(fsync, [fsyncStyle, formatMs(row.fsync)]);
     setPieces(stalls, ...stallPieces(row, model));
     setText(heat, heatText);
-    setText(load, row.load?.map(formatCount).join(" + ") ?? UNKNOWN);
+    setText(load, row.load?.map(loadText).join(" + ") ?? UNKNOWN);
   }
 }
 
@@ -201,6 +201,13 @@ function barNote({ key, count, node }, ledBefore) {
   if (node?.leads > count) return " with writes";
   const countBefore = ledBefore.get(key) ?? count;
   return countBefore === count ? "" : `, before ${formatCount(countBefore)}`;
+}
+
+/** `1,240` or `0.25`. A load below 1 has up to two decimals, so that a quiet shard does not look idle. */
+function loadText(perSecond) {
+  if (!isKnown(perSecond) || perSecond >= 1) return formatCount(perSecond);
+  const rounded = Number(perSecond.toFixed(2));
+  return String(rounded);
 }
 
 function leaderName({ leader }, { name }) {
