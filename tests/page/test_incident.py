@@ -249,6 +249,18 @@ class DetailTests(DeadNodeCase):
         page.shown("[data-part=comparison]")
         page.wait_for("the link names the time", lambda: "compare=" in page.driver.current_url)
 
+    def test_a_drag_continues_below_the_plots(self) -> None:
+        page = self.open_incident("/?window=20s")
+        page.press(" ")
+        page.wait_for("it is paused", lambda: page.mode == "past")
+        plot = page.shown("#plot")
+        drag = ActionChains(page.driver, duration=0).move_to_element(plot).click_and_hold()
+        drag.move_by_offset(60, 0).move_by_offset(120, plot.rect["height"] // 2 + 40).release().perform()
+        link = page.wait_for("it is compared", lambda: re.search(r"compare=(\d+)-(\d+)", page.driver.current_url))
+        span_ms = int(link[2]) - int(link[1])
+        ms_per_pixel = 20_000 / page.shown("#timeline-plot").rect["width"]
+        self.assertApproximates(span_ms / ms_per_pixel, 180, 10)
+
     def test_the_incident_is_saved_as_a_file(self) -> None:
         page = self.open_incident()
         page.press("s")

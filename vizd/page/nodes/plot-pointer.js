@@ -59,6 +59,8 @@ export class PlotPointer {
     this.page.hover(instant);
     const isClick = !this.span && Math.abs(event.clientX - this.#fromX) < DRAG_PX;
     if (this.#from === undefined || instant === undefined || isClick) return;
+    // The drag continues above and below the plots. A capture at the press would take the click from a node's row.
+    if (!this.span) this.plot.setPointerCapture(event.pointerId);
     this.span = [Math.min(this.#from, instant), Math.max(this.#from, instant)];
   }
 
