@@ -238,6 +238,20 @@ test("a page that has the focus or shows the past does not alert, also not after
   assert.deepEqual(titles(), []);
 });
 
+test("news closes the previous notification if the page has the focus", () => {
+  receive(SLOW);
+  document.hasFocus = () => true;
+  receive(DEATH, { incidents: [SLOW, DEATH] });
+  assert.ok(!isListed());
+});
+
+test("news closes the previous notification if the page is paused", () => {
+  receive(SLOW);
+  page.isPast = true;
+  receive(DEATH, { incidents: [SLOW, DEATH] });
+  assert.ok(!isListed());
+});
+
 test("the notifications of two daemons of one host do not replace each other", () => {
   receive(SLOW);
   document.baseURI = "http://127.0.0.1/test/";
