@@ -143,6 +143,17 @@ class ErrorTests(SynchronousTestCase):
         self.assert_advice(Server(self, plain.endpoint, tls=context), plain.endpoint, ca=ca)
         self.assertEqual(plain.paths, [])
 
+    def test_the_failure_of_another_server_names_that_server(self) -> None:
+        context, ca = self.tls()
+        untrusted_context, _ = self.tls()
+        for other, reason in (
+            (Server(self, ACCEPT, tls=untrusted_context), ": certificate verify failed"),
+            (Server(self, 403, tls=context), " refused the request with status 403"),
+        ):
+            server = Server(self, f"{other.endpoint}?secret", tls=context)
+            error = self.assertRaises(DaemonError, read, server, ca=ca)
+            self.assertIn(f"{server.endpoint} redirects to another server: {other.url}/ws/events{reason}", str(error))
+
     def test_an_endpoint_that_has_failed_is_not_advised_as_the_final_address(self) -> None:
         context, ca = self.tls()
         other = Server(self, 404, tls=context)

@@ -7,14 +7,16 @@ import json
 import os
 import re
 import ssl
+from http import HTTPStatus
 
 __all__ = [
     "GRPC_PORT_ADVICE",
     "DaemonError",
-    "dropped_token_error",
     "failed_redirect_error",
     "from_refusal",
     "grpc_reason",
+    "other_server_error",
+    "shown_target",
     "system_error_text",
     "find_tls_error",
     "tls_error",
@@ -125,17 +127,29 @@ def from_refusal(
 def failed_redirect_error(where: str, status: int, location: str) -> DaemonError:
     """Return the error for a redirect that has led to no daemon. Unlike ``from_refusal``, it never advises the target.
 
-    The parameters are those of ``from_refusal``.
+    :param where: the URL of the first request.
+    :param status: that of the redirect.
+    :param location: its ``Location`` header.
     """
     reason = _with_target(_REDIRECT_ADVICE, location)
     return DaemonError(_refusal_text(where, status, reason), status=status)
 
 
-def dropped_token_error(refusal: DaemonError, location: str) -> DaemonError:
-    """Return the 401 of the server at ``location``, with the reason why that server has not received the token."""
-    advice = f"the client drops the token at a redirect to another host or port: {_FINAL_ADDRESS_ADVICE}"
-    reason = _with_target(advice, location)
-    return DaemonError(f"{refusal}; {_one_line(reason)}", status=refusal.status, code=refusal.code)
+def other_server_error(where: str, failure: DaemonError, *, has_token: bool) -> DaemonError:
+    """Return the ``failure`` of a server to which ``where`` has redirected, with a text that says so.
+
+    :param has_token: whether the client has a token, which that server has not received.
+    """
+    text = f"{where} redirects to another server: {failure}"
+    if has_token and failure.status == HTTPStatus.UNAUTHORIZED:
+        text += f"; the client drops the token at such a redirect: {_FINAL_ADDRESS_ADVICE}"
+    return DaemonError(
+        text,
+        status=failure.status,
+        code=failure.code,
+        retryable=failure.retryable,
+        retry_after_s=failure.retry_after_s,
+    )
 
 
 def _refusal_text(where: str, status: int, reason: str) -> str:
@@ -144,9 +158,9 @@ def _refusal_text(where: str, status: int, reason: str) -> str:
 
 def _redirect_reason(where: str, location: str) -> str:
     """Return the advice for a redirect. It names an address only for the same endpoint with TLS, not for a login."""
-    target = _shown_target(location)
+    target = shown_target(location)
     endpoint = _ENDPOINT.search(where)
-    is_loop = target == _shown_target(where)
+    is_loop = target == shown_target(where)
     if endpoint and target.startswith("https://") and target.endswith(endpoint[0]) and not is_loop:
         return f"{_REDIRECT_ADVICE}, {target.removesuffix(endpoint[0])}"
     return _with_target(_REDIRECT_ADVICE, location)
@@ -154,13 +168,14 @@ def _redirect_reason(where: str, location: str) -> str:
 
 def _with_target(advice: str, location: str) -> str:
     """Return ``advice``, and where the redirect leads if that is known."""
-    target = _shown_target(location)
+    target = shown_target(location)
     return f"{advice} (the redirect leads to {target})" if target else advice
 
 
-def _shown_target(location: str) -> str:
-    """Return a URL without the parts that can have a secret, and with ``https`` for ``wss``."""
-    return _USER_OR_QUERY.sub("", location).replace("wss://", "https://")
+def shown_target(location: str) -> str:
+    """Return a URL for an error text: without the parts that can have a secret, and with ``https`` for ``wss``."""
+    without_secrets = _USER_OR_QUERY.sub("", location)
+    return _one_line(without_secrets.replace("wss://", "https://"))
 
 
 def grpc_reason(details: str | None) -> str:

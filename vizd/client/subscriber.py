@@ -19,7 +19,7 @@ from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidSta
 from websockets.http11 import Response
 from websockets.uri import parse_uri
 
-from vizd.client.errors import DaemonError, dropped_token_error, failed_redirect_error
+from vizd.client.errors import DaemonError, failed_redirect_error, other_server_error, shown_target
 from vizd.client.follower import Follower
 from vizd.client.websocket_connection import (
     CLOSE_WITHIN_S,
@@ -193,16 +193,15 @@ class Subscriber(Follower):
         return _Connection(socket)
 
     def _connection_error(self, attempt: _Connect, error: Exception, *, has_token: bool) -> DaemonError:
-        """Return the error for a failed attempt. It names a followed redirect if that is the cause."""
+        """Return the error for a failed attempt. It names the redirect or the server that is the cause."""
+        url = self._address.websocket_url
         redirect = attempt.last_redirect
         if redirect is not None and _is_wrong_target(error):
-            location = redirect.headers["Location"]
-            return failed_redirect_error(self._address.websocket_url, redirect.status_code, location)
-        failure = handshake_error(self._address, error, self._timeout_s)
-        has_dropped_token = has_token and attempt.has_changed_server
-        if has_dropped_token and failure.status == HTTPStatus.UNAUTHORIZED:
-            return dropped_token_error(failure, attempt.uri)
-        return failure
+            return failed_redirect_error(url, redirect.status_code, redirect.headers["Location"])
+        if attempt.has_changed_server:
+            failure = handshake_error(self._address, error, self._timeout_s, target=shown_target(attempt.uri))
+            return other_server_error(url, failure, has_token=has_token)
+        return handshake_error(self._address, error, self._timeout_s)
 
     async def _wait_for_retry(self, seconds: float) -> None:
         self._wait_ended = asyncio.Event()

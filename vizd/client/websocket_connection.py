@@ -54,14 +54,16 @@ class Connection(Protocol):
         """Close the connection. Further calls have no effect."""
 
 
-def handshake_error(address: Address, error: Exception, timeout_s: float) -> DaemonError:
+def handshake_error(address: Address, error: Exception, timeout_s: float, *, target: str = "") -> DaemonError:
     """Return the error for a connection that could not be opened.
 
     :param error: what ``websockets``, ``ssl`` or the socket has raised.
     :param timeout_s: how long the client was willing to wait.
+    :param target: the URL to which a redirect has led. The error then names it instead of ``address``.
     :raises Exception: ``error`` itself, if it has another origin. That is a bug, and no problem of the connection.
     """
-    url = address.websocket_url
+    url = target or address.websocket_url
+    server = target or address.url
     # The order matters: InvalidStatus is an InvalidHandshake, and TimeoutError and SSLError are OSErrors.
     match error:
         case InvalidStatus(response=response):
@@ -78,9 +80,9 @@ def handshake_error(address: Address, error: Exception, timeout_s: float) -> Dae
         case TimeoutError():
             return DaemonError(f"no answer from {url} within {timeout_s:g} s", retryable=True)
         case ssl.SSLError():
-            return tls_error(address.url, error)
+            return tls_error(server, error)
         case OSError():
-            return DaemonError(f"no daemon at {address.url}: {system_error_text(error)}", retryable=True)
+            return DaemonError(f"no daemon at {server}: {system_error_text(error)}", retryable=True)
     raise error
 
 
