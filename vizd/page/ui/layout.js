@@ -71,7 +71,7 @@ export function measure(isPhone, nodes, shardCount, { picture, isTableChosen }) 
     x: screen.gutter,
     width,
     total,
-    height: isPhone ? cluster.clientHeight : heightInWindow(cluster),
+    height: cluster.clientHeight,
     row: screen.row,
     cell: screen.cell,
     nameLine: isPhone ? PHONE_NAME_LINE : 0,
@@ -93,18 +93,11 @@ export function measure(isPhone, nodes, shardCount, { picture, isTableChosen }) 
   return { ...sizes, ...fittedHeights(sizes, nodes, hasTable) };
 }
 
-/**
- * Return the height that the window has for `cluster`. In a low window, the page scrolls and grows with its content.
- * Plots that were fitted to that height would enlarge the page, and then themselves.
- */
-function heightInWindow(cluster) {
-  const overflow = Math.max(0, byId("page").clientHeight - innerHeight);
-  return cluster.clientHeight - overflow;
-}
-
 /** Return the heights `row` and `cell` with which nodes and shards fill the window. */
 function fittedHeights({ height, row, cell }, nodes, hasTable) {
-  let free = height - FIXED_HEIGHT;
+  // In a low window, the page scrolls and grows with its rows. So only the part that fits into the window counts.
+  const overflow = Math.max(0, byId("page").clientHeight - innerHeight);
+  let free = height - overflow - FIXED_HEIGHT;
   if (nodes.some((node) => node.isWatched)) free -= WATCHED_NOTE;
   const count = Math.min(MAX_ROWS, nodes.length);
   // The grid gets its usual share of the height, and the plots get the rest.
