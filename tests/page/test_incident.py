@@ -125,6 +125,9 @@ class WindowSizeTests(DeadNodeCase):
             for points, pixels in zip(sheet, paper, strict=True):
                 self.assertApproximates(float(points) * 96 / 72, pixels, 2)
         self.assertEqual(page.run("return document.adoptedStyleSheets[0].cssRules[0].style.margin"), "40px")
+        # As in Firefox, the viewport of this print is not the sheet.
+        page.command("Emulation.setEmulatedMedia", media="print")
+        self.assertEqual(page.shown("#page").rect["height"], 1600)
 
 
 class AdviceTests(PageTestCase):

@@ -15,8 +15,11 @@ export function fitPaperToWindow() {
   const paper = new CSSStyleSheet();
   document.adoptedStyleSheets = [paper];
   window.addEventListener("beforeprint", () => {
-    const width = Math.max(innerWidth, LEAST_WIDTH) + 2 * MARGIN;
-    const height = Math.max(innerHeight, LEAST_HEIGHT) + 2 * MARGIN;
-    paper.replaceSync(`@page { size: ${width}px ${height}px; margin: ${MARGIN}px }`);
+    const width = Math.max(innerWidth, LEAST_WIDTH);
+    const height = Math.max(innerHeight, LEAST_HEIGHT);
+    const sheetRule = `@page { size: ${width + 2 * MARGIN}px ${height + 2 * MARGIN}px; margin: ${MARGIN}px }`;
+    // In Firefox, the page's own height of `100dvh` does not follow the size of the sheet.
+    const fillRule = `@media print { #page { min-height: ${height}px } }`;
+    paper.replaceSync(`${sheetRule} ${fillRule}`);
   });
 }
