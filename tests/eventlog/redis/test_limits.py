@@ -1,6 +1,7 @@
 """Tests that a daemon can start from a keyframe after a limit has trimmed the stream."""
 
 import random
+import re
 
 from twisted.internet.defer import ensureDeferred
 
@@ -16,6 +17,8 @@ from vizd.eventlog.redis.startup import StartingPoint, find_starting_point
 from vizd.eventlog.redis.url import parse_address
 
 HOUR_MS = 3_600_000
+SMALL_CLIENT_BYTES = 64 << 10
+"""Redis needs less than this for a connection whose buffers have their initial size."""
 
 
 class LimitTests(Logs):
@@ -52,7 +55,15 @@ class LimitTests(Logs):
         uploader = log._keyframe_uploader
         await self.until(lambda: not (uploader._is_busy or uploader._chosen or uploader.needs_keyframe_now(log.head)))
 
+    def largest_client_bytes(self) -> int:
+        sizes = re.findall(r"\btot-mem=(\d+)", self.server.ask("CLIENT", "LIST"))
+        return max(map(int, sizes))
+
     async def limit_memory(self, log: RedisLog, free_bytes: int) -> None:
+        """Set ``maxmemory`` so that Redis has ``free_bytes`` beside its data."""
+        # The used memory includes the input buffer for a keyframe, which Redis frees a moment after the upload.
+        await self.finish_upload(log)
+        await self.until(lambda: self.largest_client_bytes() < SMALL_CLIENT_BYTES)
         memory = await log.command_connection().read_info("memory")
         self.server.ask("CONFIG", "SET", "maxmemory", str(int(memory["used_memory"]) + free_bytes))
 

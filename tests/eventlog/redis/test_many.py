@@ -154,7 +154,7 @@ class SeveralDaemonsTests(Logs):
     async def test_while_redis_has_no_memory_left_windows_wait(self) -> None:
         server = self.redis()
         log = await self.opened(server.url)
-        server.ask("CONFIG", "SET", "maxmemory", "1mb")
+        server.ask("CONFIG", "SET", "maxmemory", "1")
         log.append(numbered_events(1, 2))
         await self.until(lambda: log.stall is not None)
         self.assertIn("OOM", log.stall.reason)
