@@ -7,7 +7,7 @@ Tests import ``given`` from here, so that these defaults are set before it is us
 
 import os
 
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 
 __all__ = ["SEARCH", "examples", "given"]
 
@@ -21,7 +21,11 @@ def examples(count: int, *, steps: int = 50) -> settings:
     :param steps: the largest number of steps in an example of a state machine.
     """
     return settings(
+        # Hypothesis would take the other settings from another profile if a variable such as CI is set.
+        parent=settings.get_profile("default"),
+        # These two would judge the speed of the machine.
         deadline=None,
+        suppress_health_check=[HealthCheck.too_slow],
         derandomize="SEARCH" not in os.environ,
         max_examples=max(1, round(count * SEARCH)),
         stateful_step_count=steps,
