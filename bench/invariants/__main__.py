@@ -63,10 +63,11 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     return options
 
 
-def main(arguments: Sequence[str] | None = None) -> int:
+def main(arguments: Sequence[str] | None = None, *, has_time_limit: bool = True) -> int:
     """Run the test and return the exit status.
 
     :param arguments: command-line arguments; ``None`` uses those of the process.
+    :param has_time_limit: see ``Options``. Tests switch it off, because they must pass on a busy machine.
     """
     parsed = _parsed(arguments)
     status = 0
@@ -75,7 +76,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             seconds=parsed.seconds, clients=parsed.clients, rate=parsed.rate, nodes=parsed.nodes, seed=seed,
             buffer_mb=parsed.buffer_mb, retention_s=parsed.retention_s, max_events_per_s=parsed.max_events,
             fault=parsed.fault, forked=parsed.forked, steady=parsed.steady,
-            budgets=not parsed.no_budgets and not parsed.steady,
+            budgets=not parsed.no_budgets and not parsed.steady, has_time_limit=has_time_limit,
         )  # fmt: skip
         with _place(parsed.keep, seed) as directory:
             ran = run(options, Path(directory))

@@ -59,7 +59,13 @@ class Checked:
 
 
 def check(
-    plans: Sequence[Plan], nodes: int, oldest: Sequence[tuple[int, int]], directory: Path, history: History | None
+    plans: Sequence[Plan],
+    nodes: int,
+    oldest: Sequence[tuple[int, int]],
+    directory: Path,
+    history: History | None,
+    *,
+    has_time_limit: bool,
 ) -> Checked:
     """Check the transcripts of all clients.
 
@@ -67,6 +73,7 @@ def check(
     :param oldest: see ``Log``.
     :param directory: the directory of the transcripts, which have the names of the clients.
     :param history: the answer of ``/api/history``, if it is to be compared, too.
+    :param has_time_limit: see ``violations``.
     """
     forms = Forms(nodes, list(SUMMARY_NAMES))
     with _records(directory / plans[0].name) as records:
@@ -81,7 +88,7 @@ def check(
         with _records(directory / plan.name) as records:
             walk = Walk(plan.name, records, log)
         if not log.faults:
-            found += violations(walk, has_budget=plan.max_kbps is not None)
+            found += violations(walk, has_budget=plan.max_kbps is not None, has_time_limit=has_time_limit)
         kind = f"{plan.kind}, all" if plan.asked.is_open and plan.kind != "reference" else plan.kind
         _add(rows.setdefault(kind, Row(kind)), walk, plan)
         del walk  # It can be as large as the log, so free it before the next one is created.

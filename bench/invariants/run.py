@@ -53,6 +53,7 @@ class Options:
     :ivar forked: see ``Daemon``.
     :ivar budgets: whether there are clients with a budget, in addition to ``clients``.
     :ivar steady: no publisher is killed, and all clients read without delay.
+    :ivar has_time_limit: whether a long time without a message is a violation.
     """
 
     seconds: float
@@ -67,6 +68,7 @@ class Options:
     forked: bool = False
     budgets: bool = False
     steady: bool = False
+    has_time_limit: bool = True
 
     @property
     def assumed_retention_s(self) -> float:
@@ -214,7 +216,7 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
             fleet.kill()
         lives.kill()
     began_s = time.monotonic()
-    ran.checked = check(planned, options.nodes, ran.oldest, directory, history)
+    ran.checked = check(planned, options.nodes, ran.oldest, directory, history, has_time_limit=options.has_time_limit)
     ran.check_s = time.monotonic() - began_s
     return ran
 

@@ -217,9 +217,14 @@ def a_held_cursor_stands_still(walk: Walk) -> Iterator[str]:
             yield f"{_at(step)}: it arrives while the client is paused"
 
 
+def _is_live_message(step: Step) -> bool:
+    return step.batch is not None or step.gap is not None or step.note("position", "provisional") is not None
+
+
 def silence_is_broken_by_positions(walk: Walk) -> Iterator[str]:
     """A client that reads without delay receives a message at least every 5 s, whatever its filter.
 
+    This is the only validator with a limit in real time. A provisional batch is a message, too.
     Nothing is owed to a paused client: the time from its ``pause`` to the answer to its ``resume`` does not count.
     """
     last_us: int | None = None
@@ -232,7 +237,7 @@ def silence_is_broken_by_positions(walk: Walk) -> Iterator[str]:
             last_us = None
         elif (fields := step.note("pong")) is not None and fields.get("behind") == "resume":
             last_us = step.record.at_us if takes_always else None
-        elif last_us is not None and (step.batch or step.gap is not None or step.note("position") is not None):
+        elif last_us is not None and _is_live_message(step):
             if step.record.at_us - last_us > SILENT_MS * 1000:
                 yield f"{_at(step)}: no message for {(step.record.at_us - last_us) / 1e6:.1f} s"
             last_us = step.record.at_us
@@ -263,13 +268,18 @@ VALIDATORS: tuple[tuple[str, Callable[[Walk], Iterator[str]]], ...] = (
 )
 
 
-def violations(walk: Walk, *, has_budget: bool) -> list[str]:
-    """Return all violations, each with the invariant and the name of the client."""
+def violations(walk: Walk, *, has_budget: bool, has_time_limit: bool) -> list[str]:
+    """Return all violations, each with the invariant and the name of the client.
+
+    :param has_time_limit: whether ``SILENT_MS`` applies, which an overloaded machine exceeds.
+    """
     validators = VALIDATORS
     if has_budget:
         validators = (*BUDGET_VALIDATORS, ("protocol", the_conversation_is_the_contract_s))
     found = []
     for invariant, validator in validators:
+        if validator is silence_is_broken_by_positions and not has_time_limit:
+            continue
         texts = list(validator(walk))
         found += [f"{invariant}: {walk.name}: {text}" for text in texts[:MAX_PER_VALIDATOR]]
         if len(texts) > MAX_PER_VALIDATOR:

@@ -1,6 +1,7 @@
 """Short runs of ``bench.invariants``: real clients of all kinds, publishers that are killed, and a log that is trimmed.
 
 ``python -m bench.invariants`` runs for any duration. The checks themselves have their own tests beside this module.
+The interval of ``position`` messages has no limit here: ``tests.stream`` checks it in simulated time.
 """
 
 import io
@@ -29,7 +30,7 @@ class InvariantTests(SynchronousTestCase):
         if not budgets:
             options.append("--no-budgets")
         with patch.dict(os.environ, environment(), clear=True), redirect_stdout(io.StringIO()) as output:
-            status = main(options)
+            status = main(options, has_time_limit=False)
         report: dict[str, Any] = json.loads(output.getvalue())
         # ``assertEqual`` would shorten the violations.
         if report["violations"]:

@@ -1,6 +1,7 @@
 """Provisional batches: windows that wait to be stored are sent, and are sent again when they are stored."""
 
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -132,6 +133,26 @@ class LiveTests(ProvisionalCase):
         stored = self.hear(client)
         self.assertEqual({each["type"] for each in stored}, {"batch"})
         self.assertEqual(times(stored), list(range(1, 61)))
+
+    def position_times_s(self, seconds: int, is_stalled: Callable[[int], bool]) -> list[int]:
+        """Append a window each second. Return when a client whose filter matches nothing has received a position."""
+        client = self.client(by=Filter.of(["Wal"]))
+        times_s = []
+        for second in range(1, seconds + 1):
+            self.window(seconds=1.0)
+            if not is_stalled(second):
+                self.store()
+            messages = self.hear(client)
+            times_s += [second for message in messages if message["type"] == "position"]
+        return times_s
+
+    def test_a_position_is_sent_every_five_seconds_although_the_log_stalls_half_of_the_time(self) -> None:
+        times_s = self.position_times_s(30, is_stalled=lambda second: second % 6 < 3)
+        self.assertEqual(times_s, [5, 10, 15, 20, 25, 30])
+
+    def test_a_long_stall_delays_the_next_position_until_the_log_grows(self) -> None:
+        times_s = self.position_times_s(25, is_stalled=lambda second: 3 <= second < 17)
+        self.assertEqual(times_s, [5, 17, 22])
 
     def test_equal_clients_receive_one_frame(self) -> None:
         audiences = ClientGroups()
