@@ -62,6 +62,14 @@ class OutputTests(VizctlCase):
         )
         self.assertEqual(done.stderr, "3 events\n")
 
+    def test_an_empty_history_says_where_the_log_begins(self) -> None:
+        self.publish()
+        warning = r"vizctl: warning: the daemon's log begins at 20\S+Z: it knows nothing before that\n\Z"
+        for options in ((), ("--last", "1"), ("--csv",), ("--json",)):
+            done = self.vizctl("history", "--url", self.url, "--types", "Lsm.L0Stall", *options)
+            self.assertRegex(done.stderr, warning)
+            self.assertNotIn("log begins", done.stdout)
+
     def test_filters_and_limits_select_events(self) -> None:
         self.publish()
         self.assertEqual(len(self.ask("history", "--types", "RAFT,wal").splitlines()), 2)

@@ -202,12 +202,17 @@ class Output:
             self.print_warning(with_span(warning, outside["stored_from_ms"], outside["stored_to_ms"]))
 
     def warn_if_start_is_missing(self, totals: Mapping[str, Any], from_ms: int | None) -> None:
-        """Warn if a range is outside the daemon's log, or begins before it. A ``from_ms`` of 0 asks for all of it."""
+        """Warn if a range is outside the daemon's log, or begins before it.
+
+        A ``from_ms`` of ``None`` or 0 asks for the whole log. Then only an empty result needs the warning: it would
+        suggest that no such event has occurred, although the log may have deleted one.
+        """
         # An older daemon does not say where its log begins.
         log_from_ms = totals.get("log_from_ms", 0)
+        start_matters = bool(from_ms) or totals["total_events"] == 0
         if "outside" in totals:
             self.warn_if_outside_history(totals)
-        elif from_ms and from_ms < log_from_ms:
+        elif start_matters and (from_ms or 0) < log_from_ms:
             self.print_warning(f"the daemon's log begins at {time_text(log_from_ms)}: it knows nothing before that")
 
     def print_disconnected(self, message: Disconnected) -> None:
