@@ -1,6 +1,7 @@
 """The redirects that ``Subscriber`` follows. ``.ci/run`` also runs this with the lowest version of ``websockets``."""
 
 import asyncio
+import re
 import ssl
 import threading
 from pathlib import Path
@@ -15,6 +16,7 @@ from tests.support.web.scripted_daemon import serve_once
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Disconnected, Message, Pong
 from vizd.client.subscriber import Subscriber
+from vizd.client.subscription import Subscription
 
 ACCEPT = 101
 PONG = Pong(timestamp_ms=7)
@@ -22,18 +24,21 @@ BEARER = "Bearer secret"
 
 
 class Server:
-    """Sends ``PONG`` on each WebSocket that it accepts, and then closes it.
+    """Sends ``message``, by default ``PONG``, on each WebSocket that it accepts, and then closes it.
 
     :ivar answers: for each further request, a status or the location of a redirect. The last one is repeated.
     :ivar paths: the path of each request so far.
+    :ivar queries: the query of each.
     :ivar tokens: the ``Authorization`` header of each.
     """
 
     def __init__(self, case: SynchronousTestCase, *answers: int | str, tls: ssl.SSLContext | None = None) -> None:
         self.answers = list(answers)
+        self.message = '{"type":"pong","timestamp_ms":7}'
         self.paths: list[str] = []
+        self.queries: list[str] = []
         self.tokens: list[str | None] = []
-        server = serve(self._send_pong, "127.0.0.1", 0, process_request=self._answer, ssl=tls)
+        server = serve(self._send_message, "127.0.0.1", 0, process_request=self._answer, ssl=tls)
         self.port = server.socket.getsockname()[1]
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
         self.endpoint = self.url.replace("http", "ws") + "/ws/events"
@@ -43,7 +48,9 @@ class Server:
         case.addCleanup(server.shutdown)
 
     def _answer(self, connection: ServerConnection, request: Request) -> Response | None:
-        self.paths.append(request.path.partition("?")[0])
+        path, _, query = request.path.partition("?")
+        self.paths.append(path)
+        self.queries.append(query)
         self.tokens.append(request.headers.get("Authorization"))
         answer = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
         if answer == ACCEPT:
@@ -54,8 +61,8 @@ class Server:
         redirect.headers["Location"] = answer
         return redirect
 
-    def _send_pong(self, connection: ServerConnection) -> None:
-        connection.send('{"type":"pong","timestamp_ms":7}')
+    def _send_message(self, connection: ServerConnection) -> None:
+        connection.send(self.message)
 
 
 def read(server: Server, count: int = 1, **options: Any) -> list[Message]:
@@ -98,22 +105,71 @@ class FollowTests(SynchronousTestCase):
         self.assertEqual(server.tokens, [BEARER] * 3)
 
 
+class QueryTests(SynchronousTestCase):
+    SUBSCRIPTION = Subscription(types=["raft", "swim"], state="none")
+    QUERY = "types=raft,swim&state=false"
+
+    def last_query(self, *locations: str) -> str:
+        """Return the query of the request that follows these redirects."""
+        server = Server(self, *locations, ACCEPT)
+        read(server, subscription=self.SUBSCRIPTION)
+        return server.queries[-1]
+
+    def test_a_target_without_a_query_gets_ours(self) -> None:
+        for location in ("/stream", "/stream?", "/stream#"):
+            self.assertEqual(self.last_query(location), self.QUERY)
+
+    def test_a_target_keeps_its_own_parameters_and_gets_those_that_it_lacks(self) -> None:
+        for own, expected in (
+            ("key=a%2fb+c&flag", f"key=a%2fb+c&flag&{self.QUERY}"),
+            ("state=once", "state=once&types=raft,swim"),
+            ("types=", f"types=&{self.QUERY}"),
+            (self.QUERY, self.QUERY),
+        ):
+            self.assertEqual(self.last_query(f"/stream?{own}"), expected)
+
+    def test_a_second_target_gets_our_parameters_and_not_those_of_the_first(self) -> None:
+        self.assertEqual(self.last_query("/first?key=secret&state=once", "/second"), self.QUERY)
+
+    def test_after_a_reconnect_the_target_gets_the_position(self) -> None:
+        server = Server(self, "/stream", ACCEPT, "/stream", ACCEPT)
+        server.message = '{"type":"position","position":"here"}'
+        read(server, 3, subscription=self.SUBSCRIPTION)
+        self.assertEqual(server.paths[-1], "/stream")
+        self.assertEqual(server.queries[-1], f"{self.QUERY}&position=here")
+
+
 class ErrorTests(SynchronousTestCase):
+    def assert_no_daemon(self, server: Server, target: str, reason: str, **options: Any) -> None:
+        """Check the error for a redirect that the client has followed. ``reason`` is a pattern."""
+        error = self.assertRaises(DaemonError, read, server, **options)
+        start = re.escape(f"{server.endpoint} redirects to {target}, where the client found no daemon")
+        self.assertRegex(str(error), rf"^{start} \({reason}\): use the daemon's final address$")
+        self.assertEqual((error.status, error.retryable), (302, False))
+
     def assert_advice(self, server: Server, target: str, **options: Any) -> None:
+        """Check the error for a redirect that the client does not follow."""
         error = self.assertRaises(DaemonError, read, server, **options)
         self.assertIn(f"use the daemon's final address (the redirect leads to {target})", str(error))
         self.assertEqual((error.status, error.retryable), (302, False))
 
     def test_a_redirect_to_a_web_page_or_a_missing_path_is_named(self) -> None:
         for status in (200, 404):
-            self.assert_advice(Server(self, "/login?secret", status), "/login")
+            server = Server(self, "/login?secret", status)
+            self.assert_no_daemon(server, f"ws://127.0.0.1:{server.port}/login", f"status {status}")
+
+    def test_a_path_of_another_server_is_named_with_that_server(self) -> None:
+        other = Server(self, "/login", 200)
+        self.assert_no_daemon(Server(self, other.endpoint), f"ws://127.0.0.1:{other.port}/login", "status 200")
 
     def test_a_loop_is_named(self) -> None:
-        self.assert_advice(Server(self, "/loop"), "/loop")
+        server = Server(self, "/loop")
+        self.assert_no_daemon(server, f"ws://127.0.0.1:{server.port}/loop", r"more than \d+ redirects")
 
     def test_an_invalid_location_is_named(self) -> None:
-        for location in ("ws://127.0.0.1:port/", "ws://127.0.0..1/", "ws://[::1/"):
+        for location in ("ws://127.0.0.1:port/", "ws://[::1/"):
             self.assert_advice(Server(self, location), location)
+        self.assert_no_daemon(Server(self, "ws://127.0.0..1/"), "ws://127.0.0..1/", ".*label empty.*")
 
     def test_a_target_that_closes_the_connection_can_be_retried(self) -> None:
         server = Server(self, f"ws://127.0.0.1:{serve_once(self, b'')}/ws/events")
@@ -157,4 +213,5 @@ class ErrorTests(SynchronousTestCase):
     def test_an_endpoint_that_has_failed_is_not_advised_as_the_final_address(self) -> None:
         context, ca = self.tls()
         other = Server(self, 404, tls=context)
-        self.assert_advice(Server(self, other.endpoint, tls=context), f"{other.url}/ws/events", ca=ca)
+        server = Server(self, other.endpoint, tls=context)
+        self.assert_no_daemon(server, f"{other.url}/ws/events", "status 404", ca=ca)

@@ -312,6 +312,28 @@ class Cases:
 
         return self.run_with(talk())
 
+    def test_a_connection_that_is_closed_during_the_tls_handshake_has_a_reason(self) -> Any:
+        async def talk() -> None:
+            port = serve_once(self, b"")
+            with self.assertRaisesRegex(
+                DaemonError, rf"no daemon at https://127.0.0.1:{port}: .*(closed|lost)"
+            ) as lost:
+                await self.make(f"https://127.0.0.1:{port}").__aenter__()
+            self.assertTrue(lost.exception.retryable)
+
+        return self.run_with(talk())
+
+    def test_of_several_retry_after_headers_the_longest_wait_counts(self) -> Any:
+        waits = b"Retry-After: 3\r\nRetry-After: 7\r\nRetry-After: Sat, 02 Jan 2027 12:00:00 GMT\r\n"
+        port = serve_once(self, b"HTTP/1.1 503 Busy\r\n%sContent-Length: 0\r\n\r\n" % waits)
+
+        async def talk() -> None:
+            with self.assertRaisesRegex(DaemonError, "refused the request with status 503") as refused:
+                await self.make(f"http://127.0.0.1:{port}").__aenter__()
+            self.assertEqual((refused.exception.retryable, refused.exception.retry_after_s), (True, 7))
+
+        return self.run_with(talk())
+
     def test_an_answer_that_is_not_http_is_not_retried(self) -> Any:
         async def talk() -> None:
             port = serve_once(self, b"SSH-2.0-OpenSSH\r\n")

@@ -103,7 +103,7 @@ def from_refusal(
     """Return the error for an HTTP answer with an unexpected status.
 
     :param where: the URL of the request.
-    :param retry_after: the ``Retry-After`` header.
+    :param retry_after: the ``Retry-After`` header, or several of them with commas between them.
     :param location: the ``Location`` header.
     """
     code, reason = _parse_refusal(body)
@@ -111,28 +111,33 @@ def from_refusal(
         reason = _redirect_reason(where, location)
     elif not reason:
         reason = _DEFAULT_REASONS.get(status, "no reason given")
-    retry_after_s = 0.0
-    # The header can also be a date, which the daemon never sends.
-    if retry_after and retry_after.isdecimal():
-        retry_after_s = float(retry_after)
     return DaemonError(
-        _refusal_text(where, status, reason),
+        f"{where} refused the request with status {status}: {_one_line(reason)}",
         status=status,
         code=code,
         retryable=status in _RETRYABLE_STATUSES,
-        retry_after_s=retry_after_s,
+        retry_after_s=_longest_wait_s(retry_after or ""),
     )
 
 
-def failed_redirect_error(where: str, status: int, location: str) -> DaemonError:
-    """Return the error for a redirect that has led to no daemon. Unlike ``from_refusal``, it never advises the target.
+def _longest_wait_s(retry_after: str) -> float:
+    """Return the largest number in ``Retry-After``; 0 if it has none. A proxy may add its own to the daemon's."""
+    values = [value.strip() for value in retry_after.split(",")]
+    # A value can also be a date, which the daemon never sends.
+    return max((float(value) for value in values if value.isdecimal()), default=0.0)
+
+
+def failed_redirect_error(where: str, status: int, location: str, reason: str = "no WebSocket") -> DaemonError:
+    """Return the error for a followed redirect that has led to no daemon. It never advises the target.
 
     :param where: the URL of the first request.
     :param status: that of the redirect.
-    :param location: its ``Location`` header.
+    :param location: the URL to which it has led.
+    :param reason: what has happened there, such as ``status 404``.
     """
-    reason = _with_target(_REDIRECT_ADVICE, location)
-    return DaemonError(_refusal_text(where, status, reason), status=status)
+    outcome = f"where the client found no daemon ({_one_line(reason)})"
+    text = f"{where} redirects to {shown_target(location)}, {outcome}: {_FINAL_ADDRESS_ADVICE}"
+    return DaemonError(text, status=status)
 
 
 def other_server_error(where: str, failure: DaemonError, *, has_token: bool) -> DaemonError:
@@ -152,10 +157,6 @@ def other_server_error(where: str, failure: DaemonError, *, has_token: bool) -> 
     )
 
 
-def _refusal_text(where: str, status: int, reason: str) -> str:
-    return f"{where} refused the request with status {status}: {_one_line(reason)}"
-
-
 def _redirect_reason(where: str, location: str) -> str:
     """Return the advice for a redirect. It names an address only for the same endpoint with TLS, not for a login."""
     target = shown_target(location)
@@ -163,13 +164,9 @@ def _redirect_reason(where: str, location: str) -> str:
     is_loop = target == shown_target(where)
     if endpoint and target.startswith("https://") and target.endswith(endpoint[0]) and not is_loop:
         return f"{_REDIRECT_ADVICE}, {target.removesuffix(endpoint[0])}"
-    return _with_target(_REDIRECT_ADVICE, location)
-
-
-def _with_target(advice: str, location: str) -> str:
-    """Return ``advice``, and where the redirect leads if that is known."""
-    target = shown_target(location)
-    return f"{advice} (the redirect leads to {target})" if target else advice
+    if target:
+        return f"{_REDIRECT_ADVICE} (the redirect leads to {target})"
+    return _REDIRECT_ADVICE
 
 
 def shown_target(location: str) -> str:
@@ -212,7 +209,7 @@ def system_error_text(error: OSError) -> str:
     # asyncio replaces this text with "Connect call failed".
     if isinstance(error, ConnectionError) and error.errno:
         return os.strerror(error.errno)
-    return error.strerror or str(error)
+    return error.strerror or str(error) or type(error).__name__
 
 
 def find_tls_error(error: BaseException) -> ssl.SSLError | None:

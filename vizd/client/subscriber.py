@@ -12,11 +12,11 @@
 import asyncio
 import contextlib
 from http import HTTPStatus
-from typing import cast
+from typing import Any, cast
+from urllib.parse import parse_qs, parse_qsl, urlencode, urlsplit
 
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidStatus, InvalidURI
-from websockets.http11 import Response
 from websockets.uri import parse_uri
 
 from vizd.client.errors import DaemonError, failed_redirect_error, other_server_error, shown_target
@@ -120,12 +120,17 @@ class _Connection:
 
 
 class _Connect(connect):
-    """Opens a WebSocket. It follows each redirect that keeps the scheme, and sends no token to another host or port."""
+    """Opens a WebSocket. It follows each redirect that keeps the scheme, and sends no token to another host or port.
 
-    last_redirect: Response | None = None
-    """The last one that was followed."""
-    has_changed_server = False
-    """Whether a redirect has led to another host or port."""
+    :ivar redirect_status: that of the last redirect that was followed.
+    :ivar has_changed_server: whether a redirect has led to another host or port.
+    """
+
+    def __init__(self, url: str, query: str, **options: Any) -> None:
+        super().__init__(f"{url}?{query}", **options)
+        self._query = query
+        self.redirect_status: int | None = None
+        self.has_changed_server = False
 
     def process_redirect(self, exc: Exception) -> Exception | str:
         """Return the URL to try next, or else ``exc``. ``connect`` calls this after each failed handshake."""
@@ -148,23 +153,38 @@ class _Connect(connect):
             self.has_changed_server = True
             # The token is the only additional header. ``websockets`` before 16.1 would send it to the other server.
             self.additional_headers = None
-        self.last_redirect = exc.response
-        return target
+        self.redirect_status = exc.response.status_code
+        # Without the query, the daemon would ignore the filter and the position, and report no gap.
+        return _with_missing_parameters(target, self._query)
 
 
-def _is_wrong_target(error: Exception) -> bool:
-    """Return whether the error after a redirect shows that it leads to no daemon, as with a login page or a loop."""
+def _with_missing_parameters(url: str, query: str) -> str:
+    """Return ``url`` with those parameters of ``query`` for which it has no value. Its own ones stay as they are."""
+    parts = urlsplit(url)
+    present = parse_qs(parts.query)
+    missing = [(name, value) for name, value in parse_qsl(query) if name not in present]
+    if not missing:
+        return url
+    added = urlencode(missing, safe=",")
+    whole_query = f"{parts.query}&{added}" if parts.query else added
+    return parts._replace(query=whole_query).geturl()
+
+
+def _wrong_target_reason(error: Exception) -> str | None:
+    """Return why the target of a redirect is no daemon, as with a login page or a loop; ``None`` if it may be one."""
     match error:
-        case InvalidStatus(response=response):
+        case InvalidStatus(response=response) if response.status_code in (HTTPStatus.OK, HTTPStatus.NOT_FOUND):
+            return f"status {response.status_code}"
+        case InvalidStatus():
             # Any other status keeps its meaning. For example, the 503 of a maintenance page is retried.
-            return response.status_code in (HTTPStatus.OK, HTTPStatus.NOT_FOUND)
+            return None
         case InvalidHandshake(__cause__=EOFError()):
             # A daemon that dies closes the connection without an answer.
-            return False
+            return None
         case InvalidHandshake() | UnicodeError():
             # There are too many redirects, the answer is unreadable, or the host name is invalid.
-            return True
-    return False
+            return str(error)
+    return None
 
 
 class Subscriber(Follower):
@@ -175,7 +195,8 @@ class Subscriber(Follower):
 
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
         attempt = _Connect(
-            f"{self._address.websocket_url}?{query}",
+            self._address.websocket_url,
+            query,
             additional_headers=headers,
             ssl=self._address.tls(),
             proxy=None,  # A proxy could read the token.
@@ -195,9 +216,9 @@ class Subscriber(Follower):
     def _connection_error(self, attempt: _Connect, error: Exception, *, has_token: bool) -> DaemonError:
         """Return the error for a failed attempt. It names the redirect or the server that is the cause."""
         url = self._address.websocket_url
-        redirect = attempt.last_redirect
-        if redirect is not None and _is_wrong_target(error):
-            return failed_redirect_error(url, redirect.status_code, redirect.headers["Location"])
+        reason = _wrong_target_reason(error)
+        if attempt.redirect_status is not None and reason is not None:
+            return failed_redirect_error(url, attempt.redirect_status, attempt.uri, reason)
         if attempt.has_changed_server:
             failure = handshake_error(self._address, error, self._timeout_s, target=shown_target(attempt.uri))
             return other_server_error(url, failure, has_token=has_token)

@@ -69,7 +69,8 @@ def handshake_error(address: Address, error: Exception, timeout_s: float, *, tar
         case InvalidStatus(response=response):
             body = bytes(response.body or b"")
             location = " ".join(response.headers.get_all("Location"))
-            return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"), location)
+            retry_after = ",".join(response.headers.get_all("Retry-After"))
+            return from_refusal(url, response.status_code, body, retry_after, location)
         case InvalidHandshake(__cause__=EOFError()):
             # A daemon that dies does this, and so does a TCP proxy without its daemon.
             return DaemonError(f"{url} has closed the connection before it answered", retryable=True)
@@ -81,6 +82,10 @@ def handshake_error(address: Address, error: Exception, timeout_s: float, *, tar
             return DaemonError(f"no answer from {url} within {timeout_s:g} s", retryable=True)
         case ssl.SSLError():
             return tls_error(server, error)
+        case ConnectionResetError(args=()):
+            # asyncio raises this without a text if the stream ends during the TLS handshake.
+            reason = "the server closed the connection during the TLS handshake"
+            return DaemonError(f"no daemon at {server}: {reason}", retryable=True)
         case OSError():
             return DaemonError(f"no daemon at {server}: {system_error_text(error)}", retryable=True)
     raise error
