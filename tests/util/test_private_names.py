@@ -4,10 +4,12 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import patch
 
 from apprise.plugins import jira
+from autobahn.twisted.websocket import WebSocketServerProtocol
 from autobahn.websocket.compress import PerMessageDeflate
-from autobahn.websocket.protocol import WebSocketProtocol
+from autobahn.websocket.protocol import PreparedMessage, WebSocketProtocol
 from twisted.internet.defer import DeferredLock, DeferredQueue, DeferredSemaphore
 from twisted.internet.task import LoopingCall
 from twisted.trial.unittest import SynchronousTestCase
@@ -40,6 +42,23 @@ class PrivateNamesTests(SynchronousTestCase):
         error = self.assertRaises(ValueError, require_server_names)
         self.assertIn("has no PerMessageDeflate._decompressor;", str(error))
 
+    def test_the_bytes_of_a_prepared_message_are_required(self) -> None:
+        self.patch(PreparedMessage, "__init__", lambda *arguments, **named: None)
+        error = self.assertRaises(ValueError, require_server_names)
+        self.assertIn("autobahn has no PreparedMessage.payloadHybi;", str(error))
+
+    def test_the_headers_and_the_close_frame_of_a_connection_are_required(self) -> None:
+        receive = WebSocketServerProtocol.dataReceived
+        for name in ("http_headers", "localCloseCode", "localCloseReason"):
+
+            def receive_and_lose_name(protocol: WebSocketServerProtocol, data: bytes, name: str = name) -> None:
+                receive(protocol, data)
+                delattr(protocol, name)
+
+            with patch.object(WebSocketServerProtocol, "dataReceived", receive_and_lose_name):
+                error = self.assertRaises(ValueError, require_server_names)
+            self.assertIn(f"autobahn has no WebSocketServerProtocol.{name};", str(error))
+
     def test_the_start_time_of_a_looping_call_is_required(self) -> None:
         self.remove(LoopingCall, "starttime")
         error = self.assertRaises(ValueError, require_server_names)
@@ -47,9 +66,9 @@ class PrivateNamesTests(SynchronousTestCase):
 
     def test_the_waiters_of_semaphores_locks_and_queues_are_required(self) -> None:
         for queue_class in (DeferredSemaphore, DeferredLock, DeferredQueue):
-            patch = self.patch(queue_class, "__init__", lambda *arguments: None)
+            patched = self.patch(queue_class, "__init__", lambda *arguments: None)
             error = self.assertRaises(ValueError, require_server_names)
-            patch.restore()
+            patched.restore()
             self.assertIn(f"twisted has no {queue_class.__name__}.waiting;", str(error))
 
     def test_only_a_plugin_in_use_matters(self) -> None:

@@ -18,10 +18,14 @@ _CLASS_NAMES = {
     "twisted.internet.abstract.FileDescriptor": "startWriting",
     "twisted.internet.task.LoopingCall": "starttime",
     "twisted.protocols.tls.TLSMemoryBIOProtocol": "_handshakeDone",
-    "autobahn.twisted.websocket.WebSocketServerProtocol": "_closeConnection _fail_connection onFrameBegin processData"
-    " sendCloseFrame",
+    "autobahn.twisted.websocket.WebSocketServerProtocol": "STATE_OPEN _closeConnection _fail_connection dropConnection"
+    " onFrameBegin processData sendCloseFrame",
 }
 """By the path of each class, so that users of ``require_names`` need not import the server."""
+_OPEN_WEBSOCKET_NAMES = (
+    "closedByMe current_frame data failedByMe http_headers localCloseCode localCloseReason state"
+    " websocket_extensions_in_use"
+)
 _HANDSHAKE = (
     b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
     b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Version: 13\r\n\r\n"
@@ -45,7 +49,10 @@ def require_server_names() -> None:
     defer = _require("twisted.internet.defer")
     for queue in (defer.DeferredSemaphore(1), defer.DeferredLock(), defer.DeferredQueue()):
         require_names("twisted", queue, ["waiting"])
-    require_names("autobahn", _open_websocket(), ["closedByMe", "current_frame", "data", "failedByMe"])
+    require_names("autobahn", _open_websocket(), _OPEN_WEBSOCKET_NAMES.split())
+    message_class = _require("autobahn.websocket.protocol.PreparedMessage")
+    message = message_class(b"", True, applyMask=False, doNotCompress=True)
+    require_names("autobahn", message, ["payloadHybi"])
     deflate_class = _require("autobahn.websocket.compress.PerMessageDeflate")
     extension = deflate_class(True, False, False, server_max_window_bits=0, client_max_window_bits=0, mem_level=0)
     require_names("autobahn", extension, ["_decompressor"])
