@@ -4,7 +4,7 @@ from msgspec.structs import replace
 from twisted.internet.defer import ensureDeferred
 
 from tests.support.web.archive_case import ArchiveCase
-from vizd.diagnosis.archive.catalog import Span
+from vizd.diagnosis.archive.catalog import FileSpan
 from vizd.web import opened_files
 
 
@@ -15,7 +15,7 @@ class LimitTests(ArchiveCase):
         _, first = self.archive.catalog.find(name)
         part = first.last_part
         # With another span, the part counts as another file.
-        second = replace(first, parts={part: Span(0, 1)})
+        second = replace(first, parts={part: FileSpan(0, 1)})
         requests = [ensureDeferred(self.files.open(entry, part)) for entry in (first, second, first)]
         for request in requests:
             request.addCallback(lambda file: bool(file.running))

@@ -31,7 +31,7 @@ from vizd.state.node_clock import NodeClock
 from vizd.state.received_counts import ReceivedCounts
 from vizd.state.rounding import divide_up, round_down, round_up
 from vizd.state.snapshots import CopiedDict, Entries
-from vizd.state.time_spans import UNKNOWN_COUNT, Span, Spans, merge_adjacent
+from vizd.state.time_spans import UNKNOWN_COUNT, CoverageSpan, CoverageSpans, merge_adjacent
 
 __all__ = ["COMPLETE", "DISCONNECTED", "LOSSY", "Coverage", "RangeCoverage"]
 
@@ -96,11 +96,11 @@ class NodeCoverage:
     first_seen_ms: int
     disconnected_ms: int | None = None
     skew_ms: int | None = None
-    lost: Spans = field(default_factory=Spans)
-    disconnected: Spans = field(default_factory=Spans)
+    lost: CoverageSpans = field(default_factory=CoverageSpans)
+    disconnected: CoverageSpans = field(default_factory=CoverageSpans)
     received: ReceivedCounts = field(default_factory=ReceivedCounts)
     clock: NodeClock | None = None
-    late: Spans = field(default_factory=Spans)
+    late: CoverageSpans = field(default_factory=CoverageSpans)
     timely_ms: int = 0
 
     def fold_mark(self, mark: PublisherMark, at_ms: int) -> None:
@@ -183,15 +183,17 @@ class NodeCoverage:
             "late": [{"from_ms": span.from_ms, "to_ms": span.to_ms} for span in self.late.overlapping(from_ms, to_ms)],
         }
 
-    def disconnected_spans(self, from_ms: int, to_ms: int) -> list[Span]:
+    def disconnected_spans(self, from_ms: int, to_ms: int) -> list[CoverageSpan]:
         """Return the disconnected spans, cut to the range, including one that has not ended yet."""
         spans = self.disconnected.overlapping(from_ms, to_ms)
         if self.disconnected_ms is not None and self.disconnected_ms < to_ms:
-            spans.append(Span(self.disconnected_ms, to_ms))
-        return [Span(max(span.from_ms, from_ms), min(span.to_ms, to_ms)) for span in spans if span.to_ms > from_ms]
+            spans.append(CoverageSpan(self.disconnected_ms, to_ms))
+        return [
+            CoverageSpan(max(span.from_ms, from_ms), min(span.to_ms, to_ms)) for span in spans if span.to_ms > from_ms
+        ]
 
 
-def _encode_columns(value: Spans | ReceivedCounts) -> Any:
+def _encode_columns(value: CoverageSpans | ReceivedCounts) -> Any:
     """The hook with which msgspec encodes the fields of ``NodeCoverage`` that it does not know."""
     return value.to_columns()
 

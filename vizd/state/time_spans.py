@@ -7,15 +7,15 @@ from typing import NamedTuple
 
 from vizd.state.columns import pack_column, unpack_column
 
-__all__ = ["UNKNOWN_COUNT", "Span", "Spans", "merge_adjacent"]
+__all__ = ["UNKNOWN_COUNT", "CoverageSpan", "CoverageSpans", "merge_adjacent"]
 
 UNKNOWN_COUNT = 0
-"""``Span.events`` if the number is not known. Keyframes store it; a known number is at least 1."""
+"""``CoverageSpan.events`` if the number is not known. Keyframes store it; a known number is at least 1."""
 _MAX_EVENTS = 2**64 - 1
 """The highest count that a span can store. Nodes report their own losses, so a sum can be higher."""
 
 
-class Span(NamedTuple):
+class CoverageSpan(NamedTuple):
     """The time [from_ms, to_ms), and the number of events that belong to it."""
 
     from_ms: int
@@ -28,7 +28,7 @@ class Span(NamedTuple):
         return self.events != UNKNOWN_COUNT
 
 
-class Spans:
+class CoverageSpans:
     """Spans that do not overlap, in order. They are stored as columns."""
 
     def __init__(self) -> None:
@@ -36,8 +36,8 @@ class Spans:
         self._to_ms = array("Q")
         self._events = array("Q")
 
-    def __iter__(self) -> Iterator[Span]:
-        return map(Span, self._from_ms, self._to_ms, self._events)
+    def __iter__(self) -> Iterator[CoverageSpan]:
+        return map(CoverageSpan, self._from_ms, self._to_ms, self._events)
 
     def __len__(self) -> int:
         return len(self._from_ms)
@@ -47,7 +47,7 @@ class Spans:
         return pack_column(self._from_ms), pack_column(self._to_ms), pack_column(self._events)
 
     @classmethod
-    def from_columns(cls, from_ms: bytes, to_ms: bytes, events: bytes) -> "Spans":
+    def from_columns(cls, from_ms: bytes, to_ms: bytes, events: bytes) -> "CoverageSpans":
         """Return the spans for which ``to_columns`` has returned these values."""
         spans = cls()
         spans._from_ms = unpack_column("Q", from_ms)
@@ -76,21 +76,21 @@ class Spans:
         """Return the time for ``trim`` that leaves ``max_spans``; 0 if there are no more than that."""
         return self._to_ms[-max_spans - 1] if len(self) > max_spans else 0
 
-    def overlapping(self, from_ms: int, to_ms: int) -> list[Span]:
+    def overlapping(self, from_ms: int, to_ms: int) -> list[CoverageSpan]:
         """Return the spans that overlap [from_ms, to_ms), without cutting them."""
         if from_ms >= to_ms:
             return []
         first = bisect_right(self._to_ms, from_ms)
         end = bisect_left(self._from_ms, to_ms, lo=first)
-        return list(map(Span, self._from_ms[first:end], self._to_ms[first:end], self._events[first:end]))
+        return list(map(CoverageSpan, self._from_ms[first:end], self._to_ms[first:end], self._events[first:end]))
 
 
-def merge_adjacent(spans: Iterable[Span]) -> list[Span]:
+def merge_adjacent(spans: Iterable[CoverageSpan]) -> list[CoverageSpan]:
     """Return the spans, with those merged that have no time between them.
 
     A span with a known number of events stays apart from one without, because merging would lose the number.
     """
-    merged: list[Span] = []
+    merged: list[CoverageSpan] = []
     for span in spans:
         if merged and merged[-1].to_ms == span.from_ms and merged[-1].has_count == span.has_count:
             merged[-1] = _merge([merged[-1], span])
@@ -99,9 +99,9 @@ def merge_adjacent(spans: Iterable[Span]) -> list[Span]:
     return merged
 
 
-def _merge(spans: Sequence[Span]) -> Span:
+def _merge(spans: Sequence[CoverageSpan]) -> CoverageSpan:
     events = _total_events([span.events for span in spans])
-    return Span(spans[0].from_ms, spans[-1].to_ms, events)
+    return CoverageSpan(spans[0].from_ms, spans[-1].to_ms, events)
 
 
 def _total_events(counts: Sequence[int]) -> int:

@@ -14,7 +14,7 @@ from twisted.internet.defer import Deferred, gatherResults
 from twisted.internet.task import LoopingCall
 from twisted.web.server import Request
 
-from vizd.diagnosis.archive.catalog import Entry, Span
+from vizd.diagnosis.archive.catalog import Entry, FileSpan
 from vizd.diagnosis.archive.directory import describe_error
 from vizd.diagnosis.archive.service import Archive
 from vizd.incident_file.chunks import MAX_FILE_BYTES
@@ -57,7 +57,7 @@ class ServedFile(Protocol):
         """Close its WebSockets, and stop."""
 
 
-_Key = tuple[str, Span]
+_Key = tuple[str, FileSpan]
 """The name of an incident and the time span of a part. A part that is saved again with more events gets a new key."""
 
 

@@ -14,13 +14,13 @@ from vizd.diagnosis.incidents.incident import Incident
 from vizd.folds import Folds
 
 SAMPLE_MS = 500
-Span = Sequence[int]
+OutageSpan = Sequence[int]
 """The beginning and the end, in milliseconds since the start."""
 _NOTICE_MS, _NOTICE_AT_START_MS, _RECOVERY_MS = 8_000, 30_000, 4_000
 _LONG_MS = 20_000
 
 
-def true_writes(outages: Sequence[Span], at_ms: int) -> str | None:
+def true_writes(outages: Sequence[OutageSpan], at_ms: int) -> str | None:
     """Return ``yes`` or ``no``; ``None`` near a change."""
     for begin_ms, end_ms in outages:
         if begin_ms + (_NOTICE_MS if begin_ms else _NOTICE_AT_START_MS) <= at_ms <= end_ms - 1_500:
@@ -63,7 +63,7 @@ class Score:
         self.at_risk_counts = Counter[str]()
         self._previous: set[str] = set()
 
-    def add(self, sample: Sample, no_writes: Mapping[int, Sequence[Span]], sending: Collection[int] = ()) -> None:
+    def add(self, sample: Sample, no_writes: Mapping[int, Sequence[OutageSpan]], sending: Collection[int] = ()) -> None:
         """Judge the next sample.
 
         :param no_writes: the outages of each shard.
@@ -85,7 +85,7 @@ class Score:
 
     def add_outages(
         self,
-        no_writes: Mapping[int, Sequence[Span]],
+        no_writes: Mapping[int, Sequence[OutageSpan]],
         alarms_ms: Sequence[int],
         incidents: Sequence[Incident],
         start_ms: int,
@@ -110,7 +110,7 @@ class Outage:
     shards: set[int]
 
 
-def long_outages(no_writes: Mapping[int, Sequence[Span]]) -> list[Outage]:
+def long_outages(no_writes: Mapping[int, Sequence[OutageSpan]]) -> list[Outage]:
     """Return the long outages, without those of shards that had never taken a write."""
     outages: list[Outage] = []
     for from_ms, to_ms, shard in sorted((*span, shard) for shard, spans in no_writes.items() for span in spans):

@@ -14,7 +14,19 @@ import msgspec
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident, Observation
 
-__all__ = ["BEGIN", "END", "NAME", "OUTAGES", "PARTS", "Catalog", "Entry", "Span", "Usage", "entry_name", "new_entry"]
+__all__ = [
+    "BEGIN",
+    "END",
+    "NAME",
+    "OUTAGES",
+    "PARTS",
+    "Catalog",
+    "Entry",
+    "FileSpan",
+    "Usage",
+    "entry_name",
+    "new_entry",
+]
 
 BEGIN = "begin"
 END = "end"
@@ -30,7 +42,7 @@ NAME = rf"\d{{8}}T\d{{6}}Z-[{_ID_CHARACTERS}]{{1,{_MAX_ID_LENGTH}}}"
 _INTERRUPTED = "Its end is not known: the daemon lost its log while the incident was open."
 
 
-class Span(msgspec.Struct, frozen=True):
+class FileSpan(msgspec.Struct, frozen=True):
     """The time that a file contains."""
 
     from_ms: int
@@ -58,7 +70,7 @@ class Entry(msgspec.Struct, frozen=True):
     incident: Incident
     first_ms: int
     saved_ms: int
-    parts: dict[str, Span] = {}
+    parts: dict[str, FileSpan] = {}
     is_final: bool = False
 
     def is_of(self, incident: Incident) -> bool:

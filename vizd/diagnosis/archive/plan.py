@@ -7,7 +7,7 @@ has its first window. The end then gets a file of its own. So do the start and t
 
 from dataclasses import dataclass
 
-from vizd.diagnosis.archive.catalog import BEGIN, END, OUTAGES, Entry, Span
+from vizd.diagnosis.archive.catalog import BEGIN, END, OUTAGES, Entry, FileSpan
 from vizd.diagnosis.incidents.incident import Incident
 
 __all__ = ["MAX_EVENTS", "LogExtent", "is_due", "is_final", "parts_to_keep", "spans_to_write"]
@@ -59,7 +59,7 @@ def _ended_ms(incident: Incident) -> int | None:
     return incident.to_ms or incident.headline.ended_ms
 
 
-def is_due(incident: Incident, entry: Entry, log: LogExtent, last_work: Span) -> bool:
+def is_due(incident: Incident, entry: Entry, log: LogExtent, last_work: FileSpan) -> bool:
     """Return whether an incident has to be saved again.
 
     :param last_work: from when to when the archive last saved incidents.
@@ -95,7 +95,9 @@ def is_final(incident: Incident, log: LogExtent) -> bool:
     return has_whole_margin or bool(incident.part_of)
 
 
-def spans_to_write(incident: Incident, entry: Entry, log: LogExtent, *, is_stopping: bool = False) -> dict[str, Span]:
+def spans_to_write(
+    incident: Incident, entry: Entry, log: LogExtent, *, is_stopping: bool = False
+) -> dict[str, FileSpan]:
     """Return the files to write now, by part. They replace those of the entry.
 
     :param is_stopping: the daemon stops, so an open incident gets a file of the end that reaches the present.
@@ -107,7 +109,7 @@ def spans_to_write(incident: Incident, entry: Entry, log: LogExtent, *, is_stopp
     from_ms = incident.from_ms - log.margin_ms
     to_ms = min(log.now_ms, incident.last_ms(log.margin_ms) or log.now_ms)
 
-    spans = _span_of_begin(Span(from_ms, to_ms), entry.parts.get(BEGIN), log)
+    spans = _span_of_begin(FileSpan(from_ms, to_ms), entry.parts.get(BEGIN), log)
     for outage in incident.impact.outages:
         spans |= _span_of_outage(outage, entry.parts | spans, log, until_ms=to_ms)
 
@@ -118,7 +120,7 @@ def spans_to_write(incident: Incident, entry: Entry, log: LogExtent, *, is_stopp
     last_ms = ended_ms or log.now_ms
     has_end_to_save = (bool(ended_ms) or is_stopping) and log.oldest_ms < last_ms
     if has_end_to_save and not is_complete:
-        spans |= _span_of_end(incident, Span(from_ms, to_ms), entry.parts | spans, log)
+        spans |= _span_of_end(incident, FileSpan(from_ms, to_ms), entry.parts | spans, log)
 
     # The file of a long outage stops before the writes come back. That instant is saved like an outage without length.
     for _, back_ms in incident.impact.outages:
@@ -130,12 +132,14 @@ def spans_to_write(incident: Incident, entry: Entry, log: LogExtent, *, is_stopp
     return spans
 
 
-def _has_recovery(spans: list[Span], back_ms: int, until_ms: int) -> bool:
+def _has_recovery(spans: list[FileSpan], back_ms: int, until_ms: int) -> bool:
     """Return whether a file has the instant at which writes came back, and a file has the time after it."""
     return any(span.contains(back_ms) for span in spans) and any(span.contains(until_ms) for span in spans)
 
 
-def _span_of_end(incident: Incident, whole: Span, parts: dict[str, Span], log: LogExtent) -> dict[str, Span]:
+def _span_of_end(
+    incident: Incident, whole: FileSpan, parts: dict[str, FileSpan], log: LogExtent
+) -> dict[str, FileSpan]:
     """Return the file that has to be written for the end of an incident, by its part; nothing if none has to.
 
     :param whole: the incident with its margins.
@@ -143,15 +147,15 @@ def _span_of_end(incident: Incident, whole: Span, parts: dict[str, Span], log: L
     """
     ended_ms = _ended_ms(incident)
     last_ms = ended_ms or log.now_ms
-    shortest = Span(max(last_ms - log.margin_ms, log.oldest_ms), whole.to_ms)
+    shortest = FileSpan(max(last_ms - log.margin_ms, log.oldest_ms), whole.to_ms)
     saved = parts.get(END)
     # A saved file without this end is from a stop of the daemon, or from before the problems returned.
     if saved is None or not saved.contains(last_ms):
         will_grow = ended_ms is not None and not is_final(incident, log)
         usable_from_ms = min(log.oldest_ms + _END_GROWS_MS, shortest.from_ms) if will_grow else log.oldest_ms
-        return {END: Span(max(whole.from_ms, last_ms - log.max_length_ms // 2, usable_from_ms), whole.to_ms)}
+        return {END: FileSpan(max(whole.from_ms, last_ms - log.max_length_ms // 2, usable_from_ms), whole.to_ms)}
     if log.oldest_ms <= saved.from_ms:
-        return {END: Span(saved.from_ms, whole.to_ms)} if saved.to_ms < whole.to_ms else {}
+        return {END: FileSpan(saved.from_ms, whole.to_ms)} if saved.to_ms < whole.to_ms else {}
 
     # The saved file has time that the log has lost, so it stays. The last version of the incident needs a file, too.
     closed_ms = incident.last_ms(margin_ms=0)
@@ -160,19 +164,19 @@ def _span_of_end(incident: Incident, whole: Span, parts: dict[str, Span], log: L
     return _in_unused_part(shortest, parts)
 
 
-def _in_unused_part(span: Span, parts: dict[str, Span]) -> dict[str, Span]:
+def _in_unused_part(span: FileSpan, parts: dict[str, FileSpan]) -> dict[str, FileSpan]:
     """Return a span by the first of the ``OUTAGES`` that is not in ``parts``; nothing if all are."""
     unused_parts = [part for part in OUTAGES if part not in parts]
     return {unused_parts[0]: span} if unused_parts else {}
 
 
-def _span_of_begin(whole: Span, saved: Span | None, log: LogExtent) -> dict[str, Span]:
+def _span_of_begin(whole: FileSpan, saved: FileSpan | None, log: LogExtent) -> dict[str, FileSpan]:
     """Return the file that has to be written for the start of an incident, by its part; nothing if none has to.
 
     :param whole: the incident with its margins.
     :param saved: the file that exists.
     """
-    wanted = Span(max(whole.from_ms, log.oldest_ms), min(whole.to_ms, whole.from_ms + log.max_length_ms))
+    wanted = FileSpan(max(whole.from_ms, log.oldest_ms), min(whole.to_ms, whole.from_ms + log.max_length_ms))
     if wanted.from_ms >= wanted.to_ms:
         return {}
     if saved is None:
@@ -180,12 +184,12 @@ def _span_of_begin(whole: Span, saved: Span | None, log: LogExtent) -> dict[str,
     if log.oldest_ms > saved.from_ms or wanted.to_ms <= saved.to_ms:
         return {}
     # The margin shrinks when the cluster gets busy, and the file keeps the one that it has.
-    return {BEGIN: Span(min(saved.from_ms, wanted.from_ms), wanted.to_ms)}
+    return {BEGIN: FileSpan(min(saved.from_ms, wanted.from_ms), wanted.to_ms)}
 
 
 def _span_of_outage(
-    outage: tuple[int, int | None], parts: dict[str, Span], log: LogExtent, until_ms: int
-) -> dict[str, Span]:
+    outage: tuple[int, int | None], parts: dict[str, FileSpan], log: LogExtent, until_ms: int
+) -> dict[str, FileSpan]:
     """Return the file that has to be written for an outage, by its part; nothing if none has to.
 
     The last file that contains the start of the outage is extended if possible. If it covers too little of the outage,
@@ -209,7 +213,7 @@ def _span_of_outage(
     if parts_with_start:
         part = parts_with_start[-1]
         span = parts[part]
-        grown = Span(span.from_ms, min(to_ms, span.from_ms + log.max_length_ms))
+        grown = FileSpan(span.from_ms, min(to_ms, span.from_ms + log.max_length_ms))
         # Only ``_span_of_begin`` extends the file of the start.
         can_grow = part != BEGIN and log.oldest_ms <= span.from_ms and span.to_ms < grown.to_ms
         if can_grow and enough_ms <= grown.to_ms:
@@ -218,10 +222,10 @@ def _span_of_outage(
             return {}
 
     from_ms = max(started_ms - log.margin_ms, log.oldest_ms)
-    return _in_unused_part(Span(from_ms, min(to_ms, from_ms + log.max_length_ms)), parts)
+    return _in_unused_part(FileSpan(from_ms, min(to_ms, from_ms + log.max_length_ms)), parts)
 
 
-def parts_to_keep(entry: Entry) -> dict[str, Span]:
+def parts_to_keep(entry: Entry) -> dict[str, FileSpan]:
     """Return the parts that an entry still needs: all but an ``END`` that is within ``BEGIN``."""
     parts = dict(entry.parts)
     begin = parts.get(BEGIN)

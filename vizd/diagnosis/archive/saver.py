@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from twisted.internet.defer import CancelledError
 from twisted.logger import Logger
 
-from vizd.diagnosis.archive.catalog import Entry, Span, entry_name, new_entry
+from vizd.diagnosis.archive.catalog import Entry, FileSpan, entry_name, new_entry
 from vizd.diagnosis.archive.directory import describe_error
 from vizd.diagnosis.archive.disk import Disk
 from vizd.diagnosis.archive.plan import MAX_EVENTS, LogExtent, is_due, is_final, parts_to_keep, spans_to_write
@@ -84,7 +84,7 @@ class IncidentSaver:
         self._verdicts_from_ms = verdicts_from_ms
         self._pending: dict[str, _Pending] = {}
         """By the id of the incident."""
-        self._last_work = Span(0, 0)
+        self._last_work = FileSpan(0, 0)
         """From when to when incidents were last saved."""
 
     @property
@@ -183,7 +183,7 @@ class IncidentSaver:
             if incident_id in self._pending:
                 await self._try_to_save(self._pending[incident_id], is_stopping=is_stopping)
             await self._store.delete_old(self._forget_parts)
-        self._last_work = Span(started_ms, self._now_ms)
+        self._last_work = FileSpan(started_ms, self._now_ms)
 
     async def _try_to_save(self, pending: _Pending, *, is_stopping: bool) -> None:
         try:

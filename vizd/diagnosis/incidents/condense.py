@@ -6,7 +6,7 @@ steps are stored in the record. After that, the other sentences need only a few 
 
 from collections.abc import Sequence
 
-from vizd.diagnosis.incidents.spans import Span, overlap
+from vizd.diagnosis.incidents.spans import ProblemSpan, overlap
 from vizd.diagnosis.incidents.text.cause import Cause, main_absences, past_cause
 from vizd.diagnosis.incidents.text.describe import MAX_FINDINGS
 from vizd.diagnosis.incidents.text.sentences import past_kind
@@ -52,7 +52,7 @@ def condense(record: Record, now_ms: int) -> bool:
     return True
 
 
-def _has_ended_before(span: Span, at_ms: int) -> bool:
+def _has_ended_before(span: ProblemSpan, at_ms: int) -> bool:
     _, to_ms = span
     return to_ms is not None and to_ms < at_ms
 
@@ -60,7 +60,7 @@ def _has_ended_before(span: Span, at_ms: int) -> bool:
 # What has ended long ago.
 
 
-def _is_old(record: Record, span: Span, now_ms: int) -> bool:
+def _is_old(record: Record, span: ProblemSpan, now_ms: int) -> bool:
     return _has_ended_before(span, now_ms - _KEPT_MS) and not any(overlap(span, outage) for outage in record.outages)
 
 

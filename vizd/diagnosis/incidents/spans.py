@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-__all__ = ["Span", "Stopwatch", "earliest", "exact_spans", "join_spans", "overlap"]
+__all__ = ["ProblemSpan", "Stopwatch", "earliest", "exact_spans", "join_spans", "overlap"]
 
-Span = tuple[int, int | None]
+ProblemSpan = tuple[int, int | None]
 """A start and an end, in milliseconds. The end is ``None`` while the span lasts."""
 
 _MAX_SPANS = 100
@@ -17,7 +17,7 @@ def earliest(*times_ms: int | None) -> int | None:
     return min((time_ms for time_ms in times_ms if time_ms is not None), default=None)
 
 
-def overlap(one: Span, other: Span) -> bool:
+def overlap(one: ProblemSpan, other: ProblemSpan) -> bool:
     """Return whether two spans have an instant in common."""
     one_from_ms, one_to_ms = one
     other_from_ms, other_to_ms = other
@@ -26,12 +26,12 @@ def overlap(one: Span, other: Span) -> bool:
     return other_to_ms is None or one_from_ms <= other_to_ms
 
 
-def join_spans(spans: Iterable[Span]) -> list[Span]:
+def join_spans(spans: Iterable[ProblemSpan]) -> list[ProblemSpan]:
     """Return the spans in order, with those joined that overlap.
 
     Beyond ``_MAX_SPANS``, the oldest are left out. The first one stays, because it shows the cause of an incident.
     """
-    joined: list[Span] = []
+    joined: list[ProblemSpan] = []
     for span in sorted(spans, key=lambda span: span[0]):
         if joined and overlap(joined[-1], span):
             joined[-1] = _cover(joined[-1], span)
@@ -43,7 +43,7 @@ def join_spans(spans: Iterable[Span]) -> list[Span]:
     return joined
 
 
-def exact_spans(stored: Sequence[Span]) -> Sequence[Span]:
+def exact_spans(stored: Sequence[ProblemSpan]) -> Sequence[ProblemSpan]:
     """Return a stored result of ``join_spans``, without a first span that may be too long.
 
     Up to version 1.0.0, the first span of a full list covered all that were left out, and the time between them.
@@ -51,7 +51,7 @@ def exact_spans(stored: Sequence[Span]) -> Sequence[Span]:
     return stored[1:] if len(stored) >= _MAX_SPANS else stored
 
 
-def _cover(earlier: Span, later: Span) -> Span:
+def _cover(earlier: ProblemSpan, later: ProblemSpan) -> ProblemSpan:
     """Return the shortest span that covers both. ``later`` must not start before ``earlier``."""
     from_ms, earlier_to_ms = earlier
     _, later_to_ms = later

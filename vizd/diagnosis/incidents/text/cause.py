@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from vizd.diagnosis.incidents.spans import Span, join_spans, overlap
+from vizd.diagnosis.incidents.spans import ProblemSpan, join_spans, overlap
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem, cause_of
 from vizd.diagnosis.incidents.tracking.record import Record
@@ -87,8 +87,8 @@ class _Outages:
         spans = record.outages
         if not spans:
             spans = join_spans(problem.span for problem in record.problems if problem.rule_class.severity == CRITICAL)
-        self._whole: list[Span] = []
-        self._before_recovery: list[Span] = []
+        self._whole: list[ProblemSpan] = []
+        self._before_recovery: list[ProblemSpan] = []
         for from_ms, to_ms in spans:
             end_ms = to_ms or now_ms
             recovery_ms = min(_RECOVERY_MS, (end_ms - from_ms) // 2)
@@ -111,7 +111,7 @@ class _Outages:
         """Return whether an absence can have caused one of the outages."""
         return self._overlaps(absence.span, is_severe=not absence.was_only_partitioned)
 
-    def _overlaps(self, span: Span, *, is_severe: bool) -> bool:
+    def _overlaps(self, span: ProblemSpan, *, is_severe: bool) -> bool:
         outages = self._whole if is_severe else self._before_recovery
         # Of the outages that have started by the end of the span, the last one also ends last.
         _, to_ms = span

@@ -12,7 +12,7 @@ Keyframes store the structs of this module as arrays, so a new field must be the
 
 import msgspec
 
-from vizd.diagnosis.incidents.spans import Span
+from vizd.diagnosis.incidents.spans import ProblemSpan
 from vizd.diagnosis.verdicts.nodes.node_evidence import is_reload
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.status import PARTITIONED
@@ -123,7 +123,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
         return self.since_ms
 
     @property
-    def span(self) -> Span:
+    def span(self) -> ProblemSpan:
         """Its start and its end. The end is ``None`` while it lasts."""
         end_ms = self.end.at_ms if self.end else None
         return self.since_ms, end_ms

@@ -14,7 +14,7 @@ from vizd.diagnosis.findings.finding import SEVERITIES, Finding
 from vizd.diagnosis.findings.rule import Rule
 from vizd.diagnosis.findings.rules import RULES
 from vizd.diagnosis.findings.traits import Traits
-from vizd.diagnosis.incidents.spans import Span
+from vizd.diagnosis.incidents.spans import ProblemSpan
 from vizd.eventlog.window import START, Position
 
 __all__ = [
@@ -92,7 +92,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         return RULES_BY_NAME[self.rule].traits
 
     @property
-    def span(self) -> Span:
+    def span(self) -> ProblemSpan:
         """Its start and its end."""
         return self.from_ms, self.to_ms
 

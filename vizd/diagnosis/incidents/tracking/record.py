@@ -13,7 +13,7 @@ import msgspec
 from vizd.diagnosis.findings.case import OVER
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Step
-from vizd.diagnosis.incidents.spans import Span, Stopwatch, join_spans
+from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, courses_of, worst
 from vizd.diagnosis.incidents.tracking.series import Series
@@ -112,7 +112,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     unknown_ms: int = 0
     at_risk_ms: int | None = None
     risk_resumed_ms: int = 0
-    outages: list[Span] = []
+    outages: list[ProblemSpan] = []
     broken_links: _CurrentLinks = _CurrentLinks(frozenset(), since_ms=0)
     steadiest_links: _PastLinks = _PastLinks(frozenset(), lasted_ms=0)
     series: list[Series] = []
