@@ -17,7 +17,7 @@ import { Shards } from "./shards/shards.js";
 import { Share } from "./story/share.js";
 import { Story } from "./story/story.js";
 import { byId, setAttribute, setAttributes, setHidden } from "./ui/dom.js";
-import { measure } from "./ui/layout.js";
+import { measure, scrollIfNeeded } from "./ui/layout.js";
 import { fitPaperToWindow } from "./ui/print.js";
 import { readTheme, watchTheme } from "./ui/theme.js";
 
@@ -162,7 +162,7 @@ export class Scene {
       return;
     }
     // Reading a size after a change makes the browser compute the layout again. So sizes are read here, before the
-    // changes, and by the story and the table of events, which are drawn last.
+    // changes, and in the last steps: the choice whether the page scrolls, the story and the table of events.
     page.sizes = measure(page.isPhone, model.nodes, model.shards.length, {
       picture: this.shards.pictureOf(model),
       isTableChosen: page.shardView === "table",
@@ -170,16 +170,19 @@ export class Scene {
     this.header.draw();
     setHidden(byId("empty"), !page.isEmpty);
     document.documentElement.style.setProperty("--gutter", `${page.sizes.x}px`);
+    const showsCluster = !page.isEmpty && !page.selection.hasEvents;
     if (page.isEmpty) {
       this.#empty ??= new Empty();
       this.#empty.draw(page.stats);
-    } else if (!page.selection.hasEvents) {
+    }
+    if (showsCluster) {
       this.nodes.draw(model);
       this.shards.draw(model);
     }
     this.share.draw();
     this.timeline.draw();
     this.controls.draw();
+    scrollIfNeeded(showsCluster ? this.shards.leastClusterHeight(model) : 0);
     this.story.draw(model);
     this.table.draw(model);
   }

@@ -42,6 +42,11 @@ export class ShardGrid {
     this.rows = add(this.root, "div.grid-rows", undefined, DECORATION);
   }
 
+  /** Return the height that it needs: all of it, because it has no scrollbar. */
+  leastHeight() {
+    return this.root.offsetHeight;
+  }
+
   /** Draw the grid, and update `legend`. */
   draw(/** @type {Model} */ model, /** @type {LeaderChanges} */ changes) {
     const { page } = this;

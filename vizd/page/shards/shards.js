@@ -30,6 +30,8 @@ import { ShardTable } from "./table.js";
 /** In pixels, the height that the plots of the nodes need besides their rows, and the history besides its own. */
 const AROUND_PLOTS = 70;
 const AROUND_HISTORY = 60;
+/** A view without `leastHeight` shrinks or scrolls by itself. It needs the height of one row, so that each is reached. */
+const LEAST_VIEW = 32;
 const VIEWS = { grid: ShardGrid, history: ShardHistory, table: ShardTable, heat: HeatMap, lanes: Lanes };
 /** The table lists this many shards. More are first shown as a heat map. */
 const FEW_SHARDS = 40;
@@ -78,6 +80,13 @@ export class Shards {
     if (page.sizes.hasPicture) return;
     this.#shown.draw(model, changes);
     drawLegend(kind === "table" ? [] : [...this.#shown.legend, ...writesKeys(model.shards)]);
+  }
+
+  /** Return the height that the nodes and the view need, as `draw` has left them. */
+  leastClusterHeight(/** @type {Model} */ model) {
+    const aboveView = byId("shards-body").offsetTop - byId("nodes").offsetTop;
+    const viewHeight = this.#shown.leastHeight?.(model) ?? LEAST_VIEW;
+    return aboveView + viewHeight;
   }
 
   /** Draw the lanes or the heat map, which `draw` leaves out. */

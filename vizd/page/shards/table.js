@@ -28,6 +28,11 @@ const MAX_BARS = 6;
 const MAX_ROWS = 40;
 /** The least number of rows. A phone has no more. */
 const MIN_ROWS = 10;
+/** If the window has room for fewer whole rows, the page scrolls. */
+const LEAST_ROWS_IN_VIEW = 3;
+/** In pixels, the margins above the rows and below the note, and the height of one line of the note. */
+const MARGINS = 6 + 12;
+const NOTE_LINE = 18;
 /** The headings that differ from the name of their column. */
 const TITLES = { fsync: "fsync p99", load: "reads + writes/s" };
 /** The first click on these columns puts the lowest value first, and on the others the highest or worst. */
@@ -64,7 +69,7 @@ export class ShardTable {
     const input = element("input", undefined, { inputmode: "numeric", size: 5, id: "find-shard" });
     input.addEventListener("input", () => this.#changeView({ text: input.value.replace(/\D/g, "") }));
     this.note = element("span");
-    add(this.root, "p.table-note", [this.note, element("label", ["Find shard ", input])]);
+    this.footer = add(this.root, "p.table-note", [this.note, element("label", ["Find shard ", input])]);
   }
 
   #sortBy(column) {
@@ -97,10 +102,21 @@ export class ShardTable {
     this.#rowsMemo.get([...inputs, ...rowInputs], () => this.#drawRows(model, changes, count));
   }
 
+  /** Return the height that it needs for `LEAST_ROWS_IN_VIEW`, with the bars above them and the note below. */
+  leastHeight(/** @type {Model} */ { shards }) {
+    const { bars, headings, scroller, footer } = this;
+    const rowsHeight = headings.offsetHeight + Math.min(LEAST_ROWS_IN_VIEW, shards.length) * TABLE_ROW;
+    const scrollbarHeight = scroller.offsetHeight - scroller.clientHeight;
+    // With fewer rows, the note also counts the hidden ones, and can need another line. Without room for that line, the
+    // page would start and stop scrolling in turn.
+    const furtherLine = this.page.sizes.isPageScrolling ? NOTE_LINE : 0;
+    return bars.offsetHeight + rowsHeight + scrollbarHeight + footer.offsetHeight + furtherLine + MARGINS;
+  }
+
   #rowCount() {
-    const { isPhone, shardsHeight } = this.page.sizes;
+    const { isPhone, isPageScrolling, shardsHeight } = this.page.sizes;
     if (isPhone) return MIN_ROWS;
-    if (this.#hasScrolled) return MAX_ROWS;
+    if (this.#hasScrolled || isPageScrolling) return MAX_ROWS;
     // A bar is about as high as a row.
     const inView = Math.ceil(shardsHeight / TABLE_ROW) - this.bars.children.length;
     return clamp(inView, MIN_ROWS, MAX_ROWS);

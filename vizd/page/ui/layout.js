@@ -1,9 +1,10 @@
 /**
  * The sizes of the plots: nodes, shards and time line share one left edge and one width, and rows shrink to fit the
- * height. All are CSS pixels. Those of fixed parts repeat what `styles/cluster.css` and `styles/layout.css` set.
+ * height. If that is not enough, the page scrolls. All sizes are CSS pixels. Those of fixed parts repeat what
+ * `styles/cluster.css` and `styles/layout.css` set.
  */
 import { clamp } from "../data/lists.js";
-import { byId } from "./dom.js";
+import { byId, setAttribute } from "./dom.js";
 
 /** More nodes are drawn as a raster. */
 export const MAX_ROWS = 8;
@@ -31,6 +32,10 @@ const PHONE_NAME_LINE = 28;
 const USUAL_WIDTH = 1_180;
 const LARGE_WIDTH = 1_800;
 const LARGE_HEIGHT = 1_200;
+/** In a lower window, the page always scrolls. */
+const LEAST_HEIGHT = 700;
+/** The attribute of the document with which the page grows with its content. */
+const SCROLLS = "data-scrolls";
 /** Few nodes use the free height for their plots, up to this. */
 const MAX_ROW_HEIGHT = 140;
 const MIN_ROW_HEIGHT = 44;
@@ -53,6 +58,22 @@ function screenOf(isPhone, isLarge) {
   return innerWidth >= USUAL_WIDTH ? USUAL : SMALL;
 }
 
+const isLowWindow = () => innerHeight < LEAST_HEIGHT;
+
+/** Return the height that the window has for nodes and shards, whether the page scrolls or not. */
+function heightInWindow() {
+  return innerHeight - byId("header").offsetHeight - byId("timeline").offsetHeight;
+}
+
+/**
+ * Let the page scroll if the window is low, or has no room for the nodes and shards that were just drawn.
+ * @param {number} leastHeight the height that they need together
+ */
+export function scrollIfNeeded(leastHeight) {
+  const isCut = leastHeight > heightInWindow();
+  setAttribute(document.documentElement, SCROLLS, isCut || isLowWindow());
+}
+
 /**
  * Return the sizes for this frame. The plots start at `x` and are `width` wide; `total` includes names and values.
  * @param {object} below what is below the nodes
@@ -67,19 +88,25 @@ export function measure(isPhone, nodes, shardCount, { picture, isTableChosen }) 
   const cluster = isPhone ? document.documentElement : byId("cluster");
   const total = cluster.clientWidth - padding;
   const width = Math.max(LEAST_PLOT_WIDTH, total - screen.gutter - screen.readouts);
+  // The page may scroll because of the grid, so the scrollbar must not replace the grid by the table.
+  const scrollbarWidth = innerWidth - byId("page").clientWidth;
+  const areColumnsWideEnough = shardCount * SHARD_COLUMN <= width + scrollbarWidth;
+  // Unless the page scrolls anyway, no size may grow with it: it would then continue to scroll without need.
+  const alwaysScrolls = isPhone || isLowWindow();
   const sizes = {
     x: screen.gutter,
     width,
     total,
-    height: cluster.clientHeight,
+    height: alwaysScrolls ? cluster.clientHeight : heightInWindow(),
     row: screen.row,
     cell: screen.cell,
     nameLine: isPhone ? PHONE_NAME_LINE : 0,
     isPhone,
     isLarge,
+    isPageScrolling: document.documentElement.hasAttribute(SCROLLS),
     /** Whether there is room for values at the right of the plots, or above them on a phone. */
     hasReadouts: isPhone || total > screen.gutter + width,
-    hasGrid: !isPhone && nodes.length <= MAX_ROWS && shardCount * SHARD_COLUMN <= width,
+    hasGrid: !isPhone && nodes.length <= MAX_ROWS && areColumnsWideEnough,
     hasPicture: picture !== undefined,
     storyWidth: byId("story-body").clientWidth,
     shardsHeight: byId("shards").clientHeight,
@@ -94,10 +121,8 @@ export function measure(isPhone, nodes, shardCount, { picture, isTableChosen }) 
 }
 
 /** Return the heights `row` and `cell` with which nodes and shards fill the window. */
-function fittedHeights({ height, row, cell }, nodes, hasTable) {
-  // In a low window, the page scrolls and grows with its rows. So only the part that fits into the window counts.
-  const overflow = Math.max(0, byId("page").clientHeight - innerHeight);
-  let free = height - overflow - FIXED_HEIGHT;
+function fittedHeights({ row, cell }, nodes, hasTable) {
+  let free = heightInWindow() - FIXED_HEIGHT;
   if (nodes.some((node) => node.isWatched)) free -= WATCHED_NOTE;
   const count = Math.min(MAX_ROWS, nodes.length);
   // The grid gets its usual share of the height, and the plots get the rest.
