@@ -39,6 +39,7 @@ SHARED_GROUPS = (
     (
         "tests.page.test_incident",
         "tests.page.test_accessibility",
+        "tests.page.test_scrolling",
         "tests.web.test_proxies",
         "tests.diagnosis.findings.test_everywhere",
     ),
