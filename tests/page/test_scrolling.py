@@ -1,5 +1,7 @@
 """The page scrolls if its nodes and shards do not fit into the window, and only then."""
 
+from selenium.webdriver import Keys
+
 from tests.support.events.decoded import event_json
 from tests.support.page.case import SHARDS, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
@@ -17,6 +19,10 @@ if (!part) return false
 scrollBy(0, part.getBoundingClientRect().top - innerHeight / 2)
 const {left, top, bottom} = part.getBoundingClientRect()
 return [top + 2, bottom - 2].every(y => part.contains(document.elementFromPoint(left + 20, y)))
+"""
+_SHOWS_FOCUS = """
+const {left, bottom} = arguments[0].getBoundingClientRect()
+return document.activeElement === arguments[0] && arguments[0].contains(document.elementFromPoint(left + 2, bottom - 2))
 """
 _COUNT_WHOLE_ROWS = """
 const {bottom} = document.querySelector('.scroller').getBoundingClientRect()
@@ -82,6 +88,24 @@ class ScrollingTests(PageTestCase):
             self.assertEqual((box["top"] >= 0, box["bottom"] <= 730), (True, True), part)
         page.shown("#all-events").click()
         page.wait_for("the page does not scroll", lambda: not page.run(_SCROLLS))
+
+    def test_the_focus_stays_in_view_when_a_shard_is_opened_and_closed(self) -> None:
+        page = self.open_cluster("/?view=table")
+        self.resize(page, 1536, 730)
+        page.wait_for("all rows are drawn", lambda: len(page.find(TABLE_ROWS)) == SHARDS)
+        last_button = page.find(f"{TABLE_ROWS} button")[-1]
+        page.run("arguments[0].focus()", last_button)
+        page.press(Keys.ENTER)
+        page.wait_for("the lanes fit into the window", lambda: not page.run(_SCROLLS))
+        page.press(Keys.ESCAPE)
+        page.wait_for("its row has the focus, and is in view", lambda: page.run(_SHOWS_FOCUS, last_button))
+
+    def test_the_focus_on_the_time_line_does_not_scroll_the_page(self) -> None:
+        page = self.open_cluster("/?view=table")
+        self.resize(page, 1536, 730)
+        page.wait_for("the page scrolls", lambda: page.run(_SCROLLS))
+        page.run("document.querySelector('#timeline-plot').focus()")
+        self.assertEqual(page.run("return scrollY"), 0)
 
     def test_the_table_is_reached_below_a_raster_and_the_rows_of_dead_nodes(self) -> None:
         page = self.open_cluster("/?view=table", node_count=12)

@@ -30,8 +30,8 @@ import { ShardTable } from "./table.js";
 /** In pixels, the height that the plots of the nodes need besides their rows, and the history besides its own. */
 const AROUND_PLOTS = 70;
 const AROUND_HISTORY = 60;
-/** A view without `leastHeight` shrinks or scrolls by itself. It needs the height of one row, so that each is reached. */
-const LEAST_VIEW = 32;
+/** A view without `leastHeight` shrinks or scrolls by itself. Like the table, it needs room for three rows. */
+const LEAST_VIEW = 84;
 const VIEWS = { grid: ShardGrid, history: ShardHistory, table: ShardTable, heat: HeatMap, lanes: Lanes };
 /** The table lists this many shards. More are first shown as a heat map. */
 const FEW_SHARDS = 40;

@@ -30,9 +30,8 @@ const MAX_ROWS = 40;
 const MIN_ROWS = 10;
 /** If the window has room for fewer whole rows, the page scrolls. */
 const LEAST_ROWS_IN_VIEW = 3;
-/** In pixels, the margins above the rows and below the note, and the height of one line of the note. */
+/** In pixels, the margins above the rows and below the note. */
 const MARGINS = 6 + 12;
-const NOTE_LINE = 18;
 /** The headings that differ from the name of their column. */
 const TITLES = { fsync: "fsync p99", load: "reads + writes/s" };
 /** The first click on these columns puts the lowest value first, and on the others the highest or worst. */
@@ -44,8 +43,11 @@ export class ShardTable {
   #rowsMemo = new Memo();
   /** The order and the filter that the user has chosen. */
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
-  /** Rows are costly, so only those in view are drawn until the user scrolls. */
-  #hasScrolled = false;
+  /**
+   * Rows are costly, so only those in view are drawn until the table or the page scrolls. They then stay: without them,
+   * the note can need another line, and the page would start and stop scrolling in turn.
+   */
+  #needsAllRows = false;
   /** Whether the bars have been drawn with data. The rows wait for that. */
   #hasBars = false;
 
@@ -56,7 +58,7 @@ export class ShardTable {
     this.bars = add(this.root, "div.bars", undefined, { role: "group", "aria-label": "Shards by leader" });
     this.scroller = add(this.root, "div.scroller");
     this.scroller.addEventListener("scroll", () => {
-      this.#hasScrolled = true;
+      this.#needsAllRows = true;
       page.invalidate();
     });
     const table = add(this.scroller, "table");
@@ -95,6 +97,7 @@ export class ShardTable {
       if (this.#hasBars) page.changed();
       return;
     }
+    this.#needsAllRows ||= sizes.isPageScrolling;
     const count = this.#rowCount();
     // The nodes of the model are new objects in each frame, so a text of their states is compared.
     const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.side}/${node.fault?.word}`).join();
@@ -107,16 +110,13 @@ export class ShardTable {
     const { bars, headings, scroller, footer } = this;
     const rowsHeight = headings.offsetHeight + Math.min(LEAST_ROWS_IN_VIEW, shards.length) * TABLE_ROW;
     const scrollbarHeight = scroller.offsetHeight - scroller.clientHeight;
-    // With fewer rows, the note also counts the hidden ones, and can need another line. Without room for that line, the
-    // page would start and stop scrolling in turn.
-    const furtherLine = this.page.sizes.isPageScrolling ? NOTE_LINE : 0;
-    return bars.offsetHeight + rowsHeight + scrollbarHeight + footer.offsetHeight + furtherLine + MARGINS;
+    return bars.offsetHeight + rowsHeight + scrollbarHeight + footer.offsetHeight + MARGINS;
   }
 
   #rowCount() {
-    const { isPhone, isPageScrolling, shardsHeight } = this.page.sizes;
+    const { isPhone, shardsHeight } = this.page.sizes;
     if (isPhone) return MIN_ROWS;
-    if (this.#hasScrolled || isPageScrolling) return MAX_ROWS;
+    if (this.#needsAllRows) return MAX_ROWS;
     // A bar is about as high as a row.
     const inView = Math.ceil(shardsHeight / TABLE_ROW) - this.bars.children.length;
     return clamp(inView, MIN_ROWS, MAX_ROWS);

@@ -59,6 +59,7 @@ function screenOf(isPhone, isLarge) {
 }
 
 const isLowWindow = () => innerHeight < LEAST_HEIGHT;
+const isPageScrolling = () => document.documentElement.hasAttribute(SCROLLS);
 
 /** Return the height that the window has for nodes and shards, whether the page scrolls or not. */
 function heightInWindow() {
@@ -71,7 +72,11 @@ function heightInWindow() {
  */
 export function scrollIfNeeded(leastHeight) {
   const isCut = leastHeight > heightInWindow();
+  const wasScrolling = isPageScrolling();
   setAttribute(document.documentElement, SCROLLS, isCut || isLowWindow());
+  // The table now has its whole height, which can move the row with the focus out of the window.
+  const focused = byId("shards").querySelector(":focus");
+  if (isCut && !wasScrolling) focused?.scrollIntoView({ block: "nearest" });
 }
 
 /**
@@ -103,7 +108,7 @@ export function measure(isPhone, nodes, shardCount, { picture, isTableChosen }) 
     nameLine: isPhone ? PHONE_NAME_LINE : 0,
     isPhone,
     isLarge,
-    isPageScrolling: document.documentElement.hasAttribute(SCROLLS),
+    isPageScrolling: isPageScrolling(),
     /** Whether there is room for values at the right of the plots, or above them on a phone. */
     hasReadouts: isPhone || total > screen.gutter + width,
     hasGrid: !isPhone && nodes.length <= MAX_ROWS && areColumnsWideEnough,
