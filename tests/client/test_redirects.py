@@ -140,10 +140,10 @@ class QueryTests(SynchronousTestCase):
 
 
 class ErrorTests(SynchronousTestCase):
-    def assert_no_daemon(self, server: Server, target: str, reason: str, **options: Any) -> None:
+    def assert_followed(self, server: Server, target: str, reason: str, **options: Any) -> None:
         """Check the error for a redirect that the client has followed. ``reason`` is a pattern."""
         error = self.assertRaises(DaemonError, read, server, **options)
-        start = re.escape(f"{server.endpoint} redirects to {target}, where the client found no daemon")
+        start = re.escape(f"{server.endpoint} redirects to {target}, and the client got no WebSocket")
         self.assertRegex(str(error), rf"^{start} \({reason}\): use the daemon's final address$")
         self.assertEqual((error.status, error.retryable), (302, False))
 
@@ -156,20 +156,20 @@ class ErrorTests(SynchronousTestCase):
     def test_a_redirect_to_a_web_page_or_a_missing_path_is_named(self) -> None:
         for status in (200, 404):
             server = Server(self, "/login?secret", status)
-            self.assert_no_daemon(server, f"ws://127.0.0.1:{server.port}/login", f"status {status}")
+            self.assert_followed(server, f"ws://127.0.0.1:{server.port}/login", f"status {status}")
 
     def test_a_path_of_another_server_is_named_with_that_server(self) -> None:
         other = Server(self, "/login", 200)
-        self.assert_no_daemon(Server(self, other.endpoint), f"ws://127.0.0.1:{other.port}/login", "status 200")
+        self.assert_followed(Server(self, other.endpoint), f"ws://127.0.0.1:{other.port}/login", "status 200")
 
     def test_a_loop_is_named(self) -> None:
         server = Server(self, "/loop")
-        self.assert_no_daemon(server, f"ws://127.0.0.1:{server.port}/loop", r"more than \d+ redirects")
+        self.assert_followed(server, f"ws://127.0.0.1:{server.port}/loop", r"more than \d+ redirects")
 
     def test_an_invalid_location_is_named(self) -> None:
         for location in ("ws://127.0.0.1:port/", "ws://[::1/"):
             self.assert_advice(Server(self, location), location)
-        self.assert_no_daemon(Server(self, "ws://127.0.0..1/"), "ws://127.0.0..1/", ".*label empty.*")
+        self.assert_followed(Server(self, "ws://127.0.0..1/"), "ws://127.0.0..1/", ".*label empty.*")
 
     def test_a_target_that_closes_the_connection_can_be_retried(self) -> None:
         server = Server(self, f"ws://127.0.0.1:{serve_once(self, b'')}/ws/events")
@@ -214,4 +214,4 @@ class ErrorTests(SynchronousTestCase):
         context, ca = self.tls()
         other = Server(self, 404, tls=context)
         server = Server(self, other.endpoint, tls=context)
-        self.assert_no_daemon(server, f"{other.url}/ws/events", "status 404", ca=ca)
+        self.assert_followed(server, f"{other.url}/ws/events", "status 404", ca=ca)

@@ -127,16 +127,16 @@ def _longest_wait_s(retry_after: str) -> float:
     return max((float(value) for value in values if value.isdecimal()), default=0.0)
 
 
-def failed_redirect_error(where: str, status: int, location: str, reason: str = "no WebSocket") -> DaemonError:
+def failed_redirect_error(where: str, status: int, location: str, reason: str) -> DaemonError:
     """Return the error for a followed redirect that has led to no daemon. It never advises the target.
 
     :param where: the URL of the first request.
     :param status: that of the redirect.
     :param location: the URL to which it has led.
-    :param reason: what has happened there, such as ``status 404``.
+    :param reason: why the attempt has ended, such as ``status 404``.
     """
-    outcome = f"where the client found no daemon ({_one_line(reason)})"
-    text = f"{where} redirects to {shown_target(location)}, {outcome}: {_FINAL_ADDRESS_ADVICE}"
+    outcome = f"the client got no WebSocket ({_one_line(reason)})"
+    text = f"{where} redirects to {shown_target(location)}, and {outcome}: {_FINAL_ADDRESS_ADVICE}"
     return DaemonError(text, status=status)
 
 
