@@ -79,6 +79,12 @@ class ScrollingTests(PageTestCase):
         self.assertEqual(min(rows_without_scrolling), 3)
         page.wait_for("the last shard is reached", lambda: page.run(_IS_REACHED, TABLE_ROWS, SHARDS - 1))
 
+    def test_a_heat_map_is_not_squeezed_into_one_row(self) -> None:
+        page = self.open_cluster("/?view=heat")
+        self.resize(page, 1280, 705)
+        page.wait_for("the page scrolls", lambda: page.run(_SCROLLS))
+        self.assertGreater(page.shown("#shards-body").rect["height"], 300)
+
     def test_the_story_and_the_time_line_stay_in_view_and_the_events_fill_the_window(self) -> None:
         page = self.open_cluster("/?view=table")
         self.resize(page, 1536, 730)

@@ -182,7 +182,9 @@ export class Scene {
     this.share.draw();
     this.timeline.draw();
     this.controls.draw();
-    scrollIfNeeded(showsCluster ? this.shards.leastClusterHeight(model) : 0);
+    // The column of a phone scrolls by itself.
+    const mustFit = showsCluster && !page.isPhone;
+    scrollIfNeeded(mustFit ? this.shards.leastClusterHeight(model) : 0);
     this.story.draw(model);
     this.table.draw(model);
   }
