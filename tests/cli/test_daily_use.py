@@ -162,7 +162,7 @@ class DaemonTests(VizctlCase):
             self.assertIn("to leave out 3, use not:3", self.trouble(*history, option, "-3", status=2))
             warning = f"vizctl: warning: {option}: this selects only 2; to leave out the whole list, use not:1,not:2\n"
             self.assertEqual(self.vizctl(*history, option, "not:1,2").stderr, warning)
-        self.assertEqual(self.vizctl(*history, "--nodes", "2,not:1", "--shards", "not:1,not:2").stderr, "")
+        self.assertEqual(self.vizctl(*history, "--nodes", "2,not:1", "--shards", "not:1,not:3").stderr, "")
         self.assertEqual(self.vizctl(*history, "--nodes", "not:2,1,2").stderr, "")
 
     def test_an_empty_list_selects_everything_with_a_warning(self) -> None:
