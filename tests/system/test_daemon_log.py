@@ -21,7 +21,7 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.child import Child
-from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
+from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, hear_events, run_to_end
 from tests.support.waiting import wait_until
 from vizd import __version__
 from vizd.client.api import Api
@@ -46,6 +46,8 @@ class JournalCase(SynchronousTestCase):
             node = daemon.publisher(7, "node-seven")
             node.send([event_of(event_json("Swim.Confirm", ts=1, node=2))])
             node.wait_stored()
+            # An ack does not wait until the dashboards have been sent the batch.
+            hear_events(ws, 1)
             node.close()
             daemon.wait_for("node-seven.* disconnected")
         daemon.wait_for("after .* batches of json")

@@ -64,6 +64,8 @@ class NightTests(PageTestCase):
 
         self.daemon = self.start_daemon(*self.options)
         self.daemon.wait_until(lambda: self.daemon.get("/api/stats")[1]["buffer_events"] == 0)
+        # A commit without a window can trim the log. The incidents are then trimmed only with the next window.
+        self.daemon.wait_until(lambda: self.daemon.get(f"/api/incidents/{incident_id}")[1]["incident"]["archived"])
         self.assertEqual(self.daemon.get("/api/incidents/" + incident_id)[1]["incident"], incident | {"archived": True})
         self.assertEqual(self.report(incident_id), report)
         page = self.open(link)

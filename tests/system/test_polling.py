@@ -128,7 +128,8 @@ class PollingTests(SharedCase):
         daemon = self.alone("--coalesce-ms=1000")
         node = self.publisher(daemon)
         node.send(numbered(0, 3))
-        daemon.wait_for_stats(lambda stats: stats["publishers"][0]["received"] == 3)
+        # Not ``received`` of the publisher: the gRPC thread counts that before the events are in the open window.
+        daemon.wait_for_stats(lambda stats: stats["total_events_received"] + stats["ingest"]["waiting"] >= 3)
         with closing(http.client.HTTPConnection("127.0.0.1", daemon.http_port, timeout=TIMEOUT_S)) as connection:
             connection.request("GET", f"/api/export?to={now_ms()}")
             response = connection.getresponse()

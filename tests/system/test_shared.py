@@ -351,6 +351,8 @@ class RefusedWritesTests(SharedCase):
             early.wait_stored()
             self.assertEqual(late.wait_end(), (0, grpc.StatusCode.ABORTED))  # It has to send its events again.
             daemon.wait_until(lambda: daemon.get("/ready")[0] == 200)
+            # Another thread writes the log output, so a line can follow the answer.
+            daemon.wait_until(lambda count=number: sum("is available again" in line for line in daemon.lines) >= count)
             for text in ("is unavailable", "is available again"):
                 self.assertEqual(sum(text in line for line in daemon.lines), number, daemon.lines)
         self.assertEqual(self.stored(daemon), list(range(40)))

@@ -116,6 +116,8 @@ class AddressTests(SharedCase):
             f"The address {stranger.address.grpc} has a node of another cluster",
         ]
         daemon.wait_until(lambda: open_troubles(daemon) == sorted(expected))
+        # Each address is checked by its own task, so the wrong ones can be reported before a node has its stream.
+        daemon.wait_until(lambda: all(verdicts(daemon).get(name) == "up" for name in NAMES))
         self.assertEqual(verdicts(daemon), dict.fromkeys(NAMES, "up"))
 
         nodes[1].view = stranger.view
