@@ -26,11 +26,13 @@ def install_reactor_clock(reactor: Any, monotonic: Callable[[], float] = time.mo
 
     :param monotonic: a monotonic clock, in seconds.
     """
+    # The clock continues from its value, because a ``.tac`` file may have started timers already.
+    start_s = reactor.seconds()
     running_time = ListeningTime(monotonic(), MAX_STEP_S)
 
     def seconds() -> float:
         running_time.count_until(monotonic())
-        return running_time.seconds
+        return start_s + running_time.seconds
 
     reactor.seconds = seconds
     # Without this timer, an idle reactor would look like a paused one.
