@@ -1,11 +1,13 @@
 """Tests of ``vizd.web.websocket.clients``."""
 
 import math
+from itertools import product
 from typing import Any
 
 from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.events.decoded import draft, window_event
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.memory_http import step
 from vizd.stream.traffic import Traffic
@@ -105,6 +107,22 @@ class DrainTests(SynchronousTestCase):
         self.assertEqual(done, [None])
         server.clients.stopService()
         self.assertEqual(server.clock.getDelayedCalls(), [])
+
+    def test_all_elections_are_sent_with_and_without_a_budget_or_an_interval(self) -> None:
+        terms = list(range(1, 61))
+        for max_kbps, interval_ms in product((None, 1, 100_000), (0, 5_000)):
+            server = FakeSocketServer()
+            people = [FakeSocketClient(server, max_kbps=max_kbps, interval_ms=interval_ms) for _ in range(3)]
+            for term in terms:
+                election = window_event("Raft.LeaderElected", shard=1, node=1, term=term)
+                server.log.append(draft(1_000 + 50 * term, [election]))
+                server.clock.advance(0.05)
+            self.drain(server)
+            server.clock.advance(0)
+            for client in people:
+                batches = [message["data"] for message in client.heard() if message["type"] == "batch"]
+                received = [event["event"]["data"]["term"] for batch in batches for event in batch["events"]]
+                self.assertEqual((received, client.socket.close_codes), (terms, [1001]), (max_kbps, interval_ms))
 
     def test_without_clients_it_ends_immediately(self) -> None:
         self.assertEqual(self.drain(FakeSocketServer()), [None])

@@ -186,6 +186,12 @@ class ConflatedStream:
 
     # Batches.
 
+    def stop_intervals(self) -> None:
+        """Let no event wait for the interval any more, for all readers: the daemon is shutting down."""
+        self._interval_ms = 0
+        # No further window may come, so the next read must look at the events that wait.
+        self._checked_ms = float("-inf")
+
     def _make_batch_if_useful(self, backlog: Backlog, now_ms: float) -> None:
         interval_ms = self._interval_ms
         has_batch_in_interval = interval_ms > 0 and self._batch_made_ms // interval_ms == now_ms // interval_ms

@@ -167,8 +167,11 @@ class BudgetCursor:
         return 0 if mode.is_due() else None
 
     def send_immediately(self) -> None:
-        """Stop waiting for the budget, without exceeding it. The client receives the rest when it reconnects."""
+        """Stop waiting for the interval and the budget. What exceeds the budget is sent when the client reconnects."""
         self._is_shutting_down = True
+        self._interval_ms = 0
+        if isinstance(self._mode, JoinedStream):
+            self._mode.reader.stream.stop_intervals()
 
     def pull(self, now_ms: float) -> Frame | None:
         mode = self._mode
