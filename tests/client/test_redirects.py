@@ -1,6 +1,7 @@
 """The redirects that ``Subscriber`` follows. ``.ci/run`` also runs this with the lowest version of ``websockets``."""
 
 import asyncio
+import contextlib
 import re
 import ssl
 import threading
@@ -8,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
+from websockets.exceptions import ConnectionClosed
 from websockets.http11 import Request, Response
 from websockets.sync.server import ServerConnection, serve
 
@@ -62,7 +64,9 @@ class Server:
         return redirect
 
     def _send_message(self, connection: ServerConnection) -> None:
-        connection.send(self.message)
+        # A client that has lost its filter closes the connection at once.
+        with contextlib.suppress(ConnectionClosed):
+            connection.send(self.message)
 
 
 def read(server: Server, count: int = 1, **options: Any) -> list[Message]:
@@ -137,6 +141,51 @@ class QueryTests(SynchronousTestCase):
         read(server, 3, subscription=self.SUBSCRIPTION)
         self.assertEqual(server.paths[-1], "/stream")
         self.assertEqual(server.queries[-1], f"{self.QUERY}&position=here")
+
+
+class QueryRemover(Server):
+    """Redirects each request that has a query to its path."""
+
+    def _answer(self, connection: ServerConnection, request: Request) -> Response | None:
+        path, _, query = request.path.partition("?")
+        self.answers = [path if query else ACCEPT]
+        return super()._answer(connection, request)
+
+
+class RemovedQueryTests(SynchronousTestCase):
+    def test_without_a_filter_or_position_the_client_connects_and_warns(self) -> None:
+        server = QueryRemover(self)
+        with self.assertLogs("vizd.client", "WARNING") as log:
+            messages = read(server, subscription=Subscription(state="none", json=True), token="secret")
+        self.assertEqual((messages, server.tokens[-1]), ([PONG], BEARER))
+        self.assertEqual(
+            [record.getMessage() for record in log.records],
+            [f"{server.endpoint} removes the query by a redirect, so these parameters are lost: state, json"],
+        )
+
+    def test_with_a_filter_or_position_the_error_names_it(self) -> None:
+        server = QueryRemover(self)
+        for name, value in {"types": "raft", "nodes": 1, "shards": 0, "position": "here"}.items():
+            error = self.assertRaises(DaemonError, read, server, subscription=Subscription(json=True, **{name: value}))
+            self.assertIn(f"removes the query by a redirect, but the client needs it (for {name})", str(error))
+            self.assertEqual((error.status, error.retryable), (302, False))
+
+    def test_a_reconnect_does_not_continue_without_the_position(self) -> None:
+        server = QueryRemover(self)
+        server.message = '{"type":"position","position":"here"}'
+        self.assertIn("(for position)", str(self.assertRaises(DaemonError, read, server, 3)))
+
+    def test_a_few_redirects_to_the_same_path_lose_no_parameter(self) -> None:
+        server = Server(self, *["/ws/events"] * 5, ACCEPT)
+        read(server, subscription=Subscription(json=True))
+        self.assertEqual(set(server.queries), {"json=true"})
+
+    def test_another_loop_is_not_blamed_on_the_query(self) -> None:
+        server = Server(self, "/loop")
+        for subscription in (Subscription(json=True), Subscription(types="raft")):
+            with self.assertNoLogs("vizd.client"):
+                error = self.assertRaises(DaemonError, read, server, subscription=subscription)
+            self.assertRegex(str(error), r"\(more than \d+ redirects\)")
 
 
 class ErrorTests(SynchronousTestCase):

@@ -16,6 +16,7 @@ __all__ = [
     "from_refusal",
     "grpc_reason",
     "other_server_error",
+    "removed_query_error",
     "shown_target",
     "system_error_text",
     "find_tls_error",
@@ -138,6 +139,16 @@ def failed_redirect_error(where: str, status: int, location: str, reason: str) -
     outcome = f"the client got no WebSocket ({_one_line(reason)})"
     text = f"{where} redirects to {shown_target(location)}, and {outcome}: {_FINAL_ADDRESS_ADVICE}"
     return DaemonError(text, status=status)
+
+
+def removed_query_error(where: str, status: int | None, names: list[str]) -> DaemonError:
+    """Return the error for a server that accepts the client only without its filter or position.
+
+    :param status: that of the redirect.
+    :param names: the removed parameters that the client needs.
+    """
+    problem = f"{where} removes the query by a redirect, but the client needs it (for {', '.join(names)})"
+    return DaemonError(f"{problem}: let the server keep the query, or connect to the daemon directly", status=status)
 
 
 def other_server_error(where: str, failure: DaemonError, *, has_token: bool) -> DaemonError:

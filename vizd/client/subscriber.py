@@ -11,16 +11,18 @@
 
 import asyncio
 import contextlib
+import logging
 from http import HTTPStatus
 from typing import Any, cast
 from urllib.parse import parse_qs, parse_qsl, urlencode, urlsplit
 
 from websockets.asyncio.client import ClientConnection, connect
-from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidStatus, InvalidURI
+from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidStatus, InvalidURI, SecurityError
 from websockets.uri import parse_uri
 
-from vizd.client.errors import DaemonError, failed_redirect_error, other_server_error, shown_target
+from vizd.client.errors import DaemonError, failed_redirect_error, other_server_error, removed_query_error, shown_target
 from vizd.client.follower import Follower
+from vizd.client.subscription import ESSENTIAL_PARAMETERS
 from vizd.client.websocket_connection import (
     CLOSE_WITHIN_S,
     MAX_MESSAGE_BYTES,
@@ -32,6 +34,8 @@ from vizd.client.websocket_connection import (
 )
 
 __all__ = ["Subscriber"]
+
+_log = logging.getLogger("vizd.client")
 
 PING_AFTER_S = 20.0
 """After this time without a message, the client sends a ping. The daemon pings its clients equally often."""
@@ -124,13 +128,17 @@ class _Connect(connect):
 
     :ivar redirect_status: that of the last redirect that was followed.
     :ivar has_changed_server: whether a redirect has led to another host or port.
+    :ivar has_restored_query: whether it has added a parameter to the target of a redirect.
     """
 
-    def __init__(self, url: str, query: str, **options: Any) -> None:
+    def __init__(self, url: str, query: str, *, restores_query: bool, **options: Any) -> None:
+        """:param restores_query: whether the target of a redirect gets the parameters of ``query`` that it lacks."""
         super().__init__(f"{url}?{query}", **options)
         self._query = query
+        self._restores_query = restores_query
         self.redirect_status: int | None = None
         self.has_changed_server = False
+        self.has_restored_query = False
 
     def process_redirect(self, exc: Exception) -> Exception | str:
         """Return the URL to try next, or else ``exc``. ``connect`` calls this after each failed handshake."""
@@ -154,18 +162,24 @@ class _Connect(connect):
             # The token is the only additional header. ``websockets`` before 16.1 would send it to the other server.
             self.additional_headers = None
         self.redirect_status = exc.response.status_code
+        missing = _missing_parameters(target, self._query)
+        if not missing or not self._restores_query:
+            return target
         # Without the query, the daemon would ignore the filter and the position, and report no gap.
-        return _with_missing_parameters(target, self._query)
+        self.has_restored_query = True
+        return _with_parameters(target, missing)
 
 
-def _with_missing_parameters(url: str, query: str) -> str:
-    """Return ``url`` with those parameters of ``query`` for which it has no value. Its own ones stay as they are."""
+def _missing_parameters(url: str, query: str) -> dict[str, str]:
+    """Return those parameters of ``query`` for which ``url`` has no value."""
+    present = parse_qs(urlsplit(url).query)
+    return {name: value for name, value in parse_qsl(query) if name not in present}
+
+
+def _with_parameters(url: str, parameters: dict[str, str]) -> str:
+    """Return ``url`` with further parameters. Its own ones stay as they are."""
     parts = urlsplit(url)
-    present = parse_qs(parts.query)
-    missing = [(name, value) for name, value in parse_qsl(query) if name not in present]
-    if not missing:
-        return url
-    added = urlencode(missing, safe=",")
+    added = urlencode(parameters, safe=",")
     whole_query = f"{parts.query}&{added}" if parts.query else added
     return parts._replace(query=whole_query).geturl()
 
@@ -194,24 +208,45 @@ class Subscriber(Follower):
     """Ends the newest wait before a reconnect."""
 
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
-        attempt = _Connect(
+        attempt = self._new_attempt(query, headers, restores_query=True)
+        try:
+            async with asyncio.timeout(self._timeout_s):
+                try:
+                    return _Connection(await attempt)
+                except SecurityError:  # There are too many redirects.
+                    if not attempt.has_restored_query:
+                        raise
+                # The server may redirect in order to remove the query. Any other loop also ends this second attempt.
+                attempt = self._new_attempt(query, headers, restores_query=False)
+                socket = await attempt
+        except (InvalidHandshake, OSError, UnicodeError) as error:  # TimeoutError is a subclass of OSError.
+            raise self._connection_error(attempt, error, has_token="Authorization" in headers) from None
+
+        url = self._address.websocket_url
+        lost = list(_missing_parameters(attempt.uri, query))
+        essential = [name for name in lost if name in ESSENTIAL_PARAMETERS]
+        if essential:
+            await socket.close()
+            raise removed_query_error(url, attempt.redirect_status, essential)
+        if lost:
+            _log.warning("%s removes the query by a redirect, so these parameters are lost: %s", url, ", ".join(lost))
+        return _Connection(socket)
+
+    def _new_attempt(self, query: str, headers: dict[str, str], *, restores_query: bool) -> _Connect:
+        return _Connect(
             self._address.websocket_url,
             query,
+            restores_query=restores_query,
             additional_headers=headers,
             ssl=self._address.tls(),
             proxy=None,  # A proxy could read the token.
             compression=None,
-            open_timeout=self._timeout_s,
+            open_timeout=None,  # ``_open_connection`` has one timeout for its attempts together.
             close_timeout=CLOSE_WITHIN_S,
             ping_interval=None,  # ``_Connection`` sends the pings.
             max_size=MAX_MESSAGE_BYTES,
             max_queue=MAX_WAITING_MESSAGES,
         )
-        try:
-            socket = await attempt
-        except (InvalidHandshake, OSError, UnicodeError) as error:  # TimeoutError is a subclass of OSError.
-            raise self._connection_error(attempt, error, has_token="Authorization" in headers) from None
-        return _Connection(socket)
 
     def _connection_error(self, attempt: _Connect, error: Exception, *, has_token: bool) -> DaemonError:
         """Return the error for a failed attempt. It names the redirect or the server that is the cause."""

@@ -16,11 +16,13 @@ import msgspec
 from vizd.client.messages import Error, FromDaemon, message_from_json, message_from_messagepack
 from vizd.events.selection import IdSelection, KindSelection, split_list
 
-__all__ = ["Subscription", "SubscriptionState", "encode_message", "filter_list"]
+__all__ = ["ESSENTIAL_PARAMETERS", "Subscription", "SubscriptionState", "encode_message", "filter_list"]
 
 _FILTER_FIELDS = ("nodes", "types", "shards")
 _NUMBER_FIELDS = ("max_kbps", "max_lag_ms", "interval_ms")
 _FLAG_FIELDS = ("findings", "json", "incidents")
+ESSENTIAL_PARAMETERS = (*_FILTER_FIELDS, "position")
+"""Without one of these, a client would receive events that it has excluded, or miss events without a gap."""
 _MAX_EARLIER_FILTERS = 100
 """A subscription keeps this many filters to return to, in case the daemon refuses all later ones."""
 
