@@ -13,7 +13,7 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 from uv import find_uv_bin
 
-from tests.support.programs import program
+from tests.support.tree_files import tree_files
 from vizd import __version__
 
 ROOT = Path(__file__).parents[1]
@@ -49,29 +49,10 @@ def run(*command: str | Path) -> str:
 
 
 @functools.cache
-def files() -> tuple[str, ...]:
-    """Return the files of the tree, including those that are not committed yet."""
-    listed = [
-        program("git"),
-        "-c",
-        "safe.directory=*",
-        "-C",
-        str(ROOT),
-        "ls-files",
-        "-z",
-        "--cached",
-        "--others",
-        "--exclude-standard",
-    ]
-    names = subprocess.run(listed, capture_output=True, check=True, text=True, timeout=PATIENCE_S).stdout.split("\0")
-    return tuple(name for name in names if name and (ROOT / name).is_file())
-
-
-@functools.cache
 def copy() -> Path:
     """Return a copy of the tree, so that a build creates no files in the tree itself."""
     tree = Path(SCRATCH.name, "tree")
-    for name in files():
+    for name in tree_files():
         target = tree / name
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, target)
@@ -124,18 +105,20 @@ class PackageTests(TestCase):
         with zipfile.ZipFile(path) as wheel:
             names = set(wheel.namelist())
         self.assertEqual({name for name in names if name.startswith("twisted/")}, {"twisted/plugins/vizd_plugin.py"})
-        self.assertEqual(
-            {name for name in names if name.startswith("vizd/")}, {name for name in files() if name.startswith("vizd/")}
-        )
+        package = {name for name in tree_files() if name.startswith("vizd/")}
+        self.assertEqual({name for name in names if name.startswith("vizd/")}, package)
         self.assertLessEqual({"vizd/py.typed", "vizd/wire/vizd_pb2.py", "vizd/wire/vizd_pb2.pyi"}, names)
         top = {name.split("/")[0] for name in names}
         self.assertEqual(top, {"vizd", "twisted", f"norikv_vizd-{__version__}.dist-info"})
 
     def check_sdist(self, path: Path) -> None:
-        """It contains no build products."""
+        """It contains what the README's installation needs, and the protocol, but no tests or build products."""
         with tarfile.open(path) as sdist:
             names = {name.partition("/")[2] for name in sdist.getnames()}
         self.assertLessEqual({"LICENSE", "README.md", "pyproject.toml", "setup.cfg", "vizd/py.typed"}, names)
+        protos = {name for name in tree_files() if name.startswith("protos/")}
+        self.assertLessEqual({"constraints.txt", "NEWS.md", *protos}, names)
+        self.assertEqual([name for name in names if name.startswith("tests/")], [])
         self.assertEqual([name for name in names if "__pycache__" in name or name.endswith("dropin.cache")], [])
 
     def check_installation(self) -> None:

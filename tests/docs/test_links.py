@@ -2,13 +2,12 @@
 
 import functools
 import re
-import subprocess
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import ROOT, without_code_blocks
-from tests.support.programs import program
+from tests.support.tree_files import tree_files
 
 RELATIVE_LINK = re.compile(r"""(?:\]\(|\bsrc(?:set)?=")(?!\w+:)([^)"\s]+)""")
 """The target of a Markdown link or the source of an HTML picture, unless it has a scheme such as ``https:``."""
@@ -23,12 +22,10 @@ RECORDED_RELEASE = re.compile(r"tests/(\w+/)?released/[^/]+/")
 @functools.cache
 def repository_texts() -> dict[Path, str]:
     """Return the text of each file of the repository, without the recorded releases."""
-    command = [program("git"), "-c", "safe.directory=*", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    listing = subprocess.run(command, cwd=ROOT, capture_output=True, check=True, text=True, timeout=60)
     texts = {}
-    for name in listing.stdout.split("\0"):
+    for name in tree_files():
         path = ROOT / name
-        if path.is_file() and not RECORDED_RELEASE.match(name):
+        if not RECORDED_RELEASE.match(name):
             texts[path] = path.read_text(encoding="utf-8", errors="replace")
     return texts
 

@@ -8,8 +8,9 @@ import sys
 from pathlib import Path
 
 from tests.support.processes.child import Child
-from tests.support.programs import installed_file, program
+from tests.support.programs import installed_file
 from tests.support.runner import restart_test_timeout
+from tests.support.tree_files import tree_files
 from tools.page_bundle import ESBUILD, INSTALL_COMMAND
 
 __all__ = ["CopiedTree"]
@@ -19,16 +20,13 @@ NODE_MODULES = "tests/page/node_modules"
 
 
 def _copy_tree(destination: Path) -> None:
-    """Copy the files that git knows, and new ones that it does not ignore, to ``destination``, without ``.git``."""
-    listing = [program("git"), "-c", "safe.directory=*", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    names = subprocess.run(listing, cwd=ROOT, capture_output=True, check=True, text=True, timeout=60).stdout
-    for name in names.split("\0"):
-        if name and (ROOT / name).is_file():
-            target = destination / name
-            target.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy2(ROOT / name, target)
-            if target.suffix == ".py":
-                _copy_bytecode(ROOT / name, target)
+    """Copy the files of the project to ``destination``, without ``.git``."""
+    for name in tree_files():
+        target = destination / name
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy2(ROOT / name, target)
+        if target.suffix == ".py":
+            _copy_bytecode(ROOT / name, target)
 
 
 def _copy_bytecode(source: Path, target: Path) -> None:
