@@ -4,12 +4,13 @@ from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
-from tests.support.page.case import PageTestCase
+from tests.support.page.case import PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.reverse_proxies import Nginx
+from tests.support.tcp_proxy import Proxy
 
 TOKEN = "Viewers-token_0123456789"
 _TWO_PATHS = """
@@ -81,3 +82,21 @@ class TokenTests(PageTestCase):
         page.wait_for("it is connected", lambda: page.mode == "empty")
         deliver_answers(page)
         self.assertEqual(page.find("#token[open]"), [])
+
+    def test_after_a_restart_with_an_empty_log_and_a_token_the_old_nodes_are_gone(self) -> None:
+        self.forgiven += "|net::ERR_|WebSocket connection"
+        with_token = self.daemon
+        self.daemon = super().start_daemon()
+        proxy = Proxy(self.daemon.http_port)
+        self.addCleanup(proxy.close)
+        page = self.open(port=proxy.port)
+        page.wait_for("it is connected", lambda: page.mode == "empty")
+        node = self.connect()
+        self.tell(node, alive(1), elected(1, 1))
+        page.wait_for("the node leads", lambda: page.leads("1", shard=1))
+        proxy.hold()
+        node.close(0)
+        self.daemon.kill()
+        proxy.release(with_token.http_port)
+        self.enter(page, TOKEN)
+        page.wait_for("it shows no node", lambda: page.mode == "empty")

@@ -29,7 +29,8 @@ export class Connection {
   retryAt;
   /** When the last message arrived that is known to be current. */
   receivedAt = performance.now();
-  #position;
+  /** The position after the last message, at which the next socket resumes. */
+  position;
   /** Whether the current socket was told to pause. A new socket is not paused. */
   #isPaused = false;
   /** The connections that have ended since the last current message. */
@@ -45,10 +46,12 @@ export class Connection {
    * @param {URLSearchParams} query of ws/events, without a position.
    * @param {{message: Function, status: Function}} on `message(message, receivedAt)` is called for each message, and
    *   `status()` when the stream ends, becomes stale or current, and while it waits for a retry.
+   * @param {string} [position] that of an earlier connection, to continue its stream.
    */
-  constructor(query, on) {
+  constructor(query, on, position = undefined) {
     this.query = query;
     this.on = on;
+    this.position = position;
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
   }
 
@@ -74,7 +77,7 @@ export class Connection {
     this.#socketCreatedAt = performance.now();
     const url = urlOf("ws/events", this.query);
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
-    if (this.#position) url.searchParams.set("position", this.#position);
+    if (this.position) url.searchParams.set("position", this.position);
     const protocols = token.get() ? ["norikv.viz.v1", `bearer.${token.get()}`] : [];
     const socket = new WebSocket(url, protocols);
     this.#socket = socket;
@@ -106,7 +109,7 @@ export class Connection {
 
   #receive(message) {
     const now = performance.now();
-    if (message.position !== undefined) this.#position = message.position;
+    if (message.position !== undefined) this.position = message.position;
     if (message.type === "pong") this.#pings.pongReceived(now);
     if (!this.#pings.isAwaitingPong) {
       this.receivedAt = now;
