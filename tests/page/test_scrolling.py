@@ -1,6 +1,8 @@
-"""The page scrolls if its nodes and shards do not fit into the window, and only then."""
+"""The page scrolls if its nodes and shards do not fit into the window, and it keeps the user's place."""
 
-from selenium.webdriver import Keys
+from concurrent.futures import ThreadPoolExecutor
+
+from selenium.webdriver import ActionChains, Keys
 
 from tests.support.events.decoded import event_json
 from tests.support.page.case import SHARDS, PageTestCase, alive, elected
@@ -24,6 +26,18 @@ _SHOWS_FOCUS = """
 const {left, bottom} = arguments[0].getBoundingClientRect()
 return document.activeElement === arguments[0] && arguments[0].contains(document.elementFromPoint(left + 2, bottom - 2))
 """
+_SEEN = """
+const isSeen = part => {
+    const {left, top, bottom} = part.getBoundingClientRect()
+    return [top + 2, bottom - 2].every(y => part.contains(document.elementFromPoint(left + 8, y)))
+}
+return [...document.querySelectorAll(arguments[0])].flatMap((part, index) => isSeen(part) ? [index] : [])
+"""
+_CURSOR_IS_UNCOVERED = """
+const [header, cursor, timeline] = ['#header', '.picture .cursor', '#timeline'].map(
+    selector => document.querySelector(selector).getBoundingClientRect())
+return cursor.height > 0 && header.bottom <= cursor.top && cursor.bottom <= timeline.top
+"""
 _COUNT_WHOLE_ROWS = """
 const {bottom} = document.querySelector('.scroller').getBoundingClientRect()
 const rows = [...document.querySelectorAll(arguments[0])]
@@ -42,13 +56,32 @@ document.adoptedStyleSheets.push(style)
 """
 
 
-class ScrollingTests(PageTestCase):
+def seen(page: Page, selector: str = TABLE_ROWS) -> list[int]:
+    """Return the indexes of the matching elements that are in the window, and that nothing covers."""
+    return page.run(_SEEN, selector)
+
+
+def scroll_to_end(page: Page) -> None:
+    page.run("scrollTo(0, document.documentElement.scrollHeight)")
+
+
+def press_and_draw(page: Page, *keys: str) -> None:
+    page.press(*keys)
+    page.run(_AFTER_DRAWING)
+
+
+class ClusterCase(PageTestCase):
     def open_cluster(self, path: str, node_count: int = NODES) -> Page:
         """Open the page in a window that has room for all. The nodes lead the shards in turn."""
         self.nodes = {node: self.connect(node, f"node-{node}") for node in range(1, node_count + 1)}
-        for node, publisher in self.nodes.items():
+
+        def report(node: int) -> None:
             elections = [elected(shard, node) for shard in range(node - 1, SHARDS, node_count)]
-            self.tell(publisher, alive(node), *elections)
+            self.tell(self.nodes[node], alive(node), *elections)
+
+        # The nodes wait for their acks at the same time.
+        with ThreadPoolExecutor(node_count) as pool:
+            list(pool.map(report, self.nodes))
         page = self.open(path, width=1440, height=1100)
         page.wait_for("all shards are known", lambda: f"all {SHARDS} shards" in page.part("headline"))
         return page
@@ -57,6 +90,19 @@ class ScrollingTests(PageTestCase):
         page.resize(width, height)
         page.run(_AFTER_DRAWING)
 
+    def open_table(self, width: int, height: int, node_count: int = NODES) -> Page:
+        page = self.open_cluster("/?view=table", node_count)
+        page.wait_for("all shards have verdicts", lambda: page.find(TABLE_ROWS) and not page.find("[data-bar=unknown]"))
+        page.wait_for("they have measurements", lambda: "Elections of" in page.text(".table-note"))
+        self.resize(page, width, height)
+        return page
+
+    def kill_node(self, node: int) -> None:
+        self.nodes[node].close(PATIENCE_S)
+        self.tell(self.nodes[1], event_json("Swim.Confirm", node=node))
+
+
+class ScrollingTests(ClusterCase):
     def test_the_leaders_of_the_last_node_are_reached_in_each_window(self) -> None:
         page = self.open_cluster("/?view=leaders")
         page.run(_WITH_SCROLLBAR)
@@ -116,10 +162,123 @@ class ScrollingTests(PageTestCase):
     def test_the_table_is_reached_below_a_raster_and_the_rows_of_dead_nodes(self) -> None:
         page = self.open_cluster("/?view=table", node_count=12)
         for node in (11, 12):
-            self.nodes[node].close(PATIENCE_S)
-            self.tell(self.nodes[1], event_json("Swim.Confirm", node=node))
+            self.kill_node(node)
         page.wait_for("the dead nodes have rows", lambda: len(page.find("#rows .row")) == 2)
         self.resize(page, 1440, 700)
         page.wait_for("the last shard is reached", lambda: page.run(_IS_REACHED, TABLE_ROWS, SHARDS - 1))
         self.resize(page, 1440, 900)
         self.assertFalse(page.run(_SCROLLS))
+
+
+class HeaderTests(ClusterCase):
+    forgiven = "net::ERR_|WebSocket connection"  # One test kills the daemon.
+
+    def windows_with_headline(self, page: Page, *windows: tuple[int, int]) -> list[tuple[int, int]]:
+        """Return the windows in which the headline is in view at the end of the page."""
+        found = []
+        for window in windows:
+            self.resize(page, *window)
+            scroll_to_end(page)
+            if seen(page, "#headline"):
+                found.append(window)
+        return found
+
+    def test_it_stays_in_a_high_window_and_without_data_wherever_it_leaves_room(self) -> None:
+        page = self.open_table(1366, 700)
+        self.assertEqual(self.windows_with_headline(page, (1366, 700), (1366, 699), (390, 750)), [(1366, 700)])
+        for publisher in self.nodes.values():
+            publisher.close(0)
+        self.daemon.kill()
+        page.wait_for("it has no data", lambda: page.mode == "stale")
+        found = self.windows_with_headline(page, (1366, 450), (1366, 449), (390, 600), (390, 599))
+        self.assertEqual(found, [(1366, 450), (390, 600)])
+
+    def test_it_hides_no_stop_of_shift_tab_and_no_row_after_page_down(self) -> None:
+        page = self.open_table(1536, 730)
+        scroll_to_end(page)
+        first_button = page.find(f"{TABLE_ROWS} button")[seen(page)[0]]
+        page.run("arguments[0].focus()", first_button)
+        for _ in range(3):
+            ActionChains(page.driver).key_down(Keys.SHIFT).send_keys(Keys.TAB).key_up(Keys.SHIFT).perform()
+            page.wait_for("the focus is in view", lambda: seen(page, ":focus"))
+        page.run("scrollTo(0, 0)")
+        page.run(_AFTER_DRAWING)
+        page.run("addEventListener('scrollend', () => { window.endedAt = scrollY })")
+        page.press(Keys.PAGE_DOWN)
+        page.wait_for("the page has scrolled", lambda: page.run("return window.endedAt"))
+        self.assertEqual(seen(page)[0], 0)
+
+    def test_the_headings_of_the_columns_stay_and_a_click_on_one_shows_the_first_row(self) -> None:
+        page = self.open_table(1536, 730)
+        scroll_to_end(page)
+        self.assertTrue(seen(page, "[data-sort=shard]"))
+        self.assertNotIn(0, seen(page))
+        page.shown("[data-sort=shard]").click()
+        self.assertIn(0, seen(page))
+
+
+class PlaceTests(ClusterCase):
+    def test_a_passing_bar_starts_the_scrolling_with_the_same_rows_and_does_not_end_it(self) -> None:
+        page = self.open_table(1440, 790, node_count=6)
+        self.assertFalse(page.run(_SCROLLS))
+        page.run("document.querySelector('.scroller').scrollTop = 150")
+        rows = set(seen(page))
+        self.assertGreater(min(rows), 0)
+
+        self.kill_node(6)
+        page.wait_for("the page scrolls", lambda: page.run(_SCROLLS))
+        self.assertLessEqual(rows, set(seen(page)))
+
+        page.run("scrollTo(0, 0)")
+        self.tell(self.nodes[1], *(elected(shard, 1, term=2) for shard in range(5, SHARDS, 6)))
+        page.wait_for("only the nodes have bars", lambda: len(page.find(".bars button")) == 6)
+        self.assertTrue(page.run(_SCROLLS))
+        self.resize(page, 1440, 791)
+        self.assertFalse(page.run(_SCROLLS))
+
+    def test_a_death_does_not_move_the_page_or_hide_the_field_with_the_focus(self) -> None:
+        page = self.open_table(1536, 730, node_count=12)
+        self.assertFalse(page.run(_SCROLLS))
+        page.shown("#find-shard").click()
+        self.kill_node(12)
+        page.wait_for("the page scrolls", lambda: page.run(_SCROLLS))
+        page.run(_AFTER_DRAWING)
+        self.assertEqual(page.run("return scrollY"), 0)
+        self.assertTrue(seen(page, "#find-shard"))
+
+    def test_the_table_returns_with_the_same_rows_after_a_shard_and_after_the_events(self) -> None:
+        page = self.open_table(1536, 730)
+        for window in ((1536, 730), (1366, 650), (390, 750)):
+            self.resize(page, *window)
+            scroll_to_end(page)
+            rows = seen(page)
+            page.find(f"{TABLE_ROWS} td:nth-child(2)")[rows[-1]].click()
+            page.shown("[data-part=lanes]")
+            press_and_draw(page, Keys.ESCAPE)
+            self.assertEqual(seen(page), rows, window)
+            press_and_draw(page, "e")
+            press_and_draw(page, Keys.ESCAPE)
+            self.assertEqual(seen(page), rows, window)
+
+    def test_find_shard_stays_in_view_while_its_text_changes(self) -> None:
+        page = self.open_table(1536, 730, node_count=5)
+        scroll_to_end(page)
+        page.shown("#find-shard").click()
+        for key in ("1", "7", Keys.BACKSPACE, Keys.BACKSPACE):
+            press_and_draw(page, key)
+            self.assertTrue(seen(page, "#find-shard"))
+
+    def test_the_cursor_of_the_heat_map_is_not_behind_the_time_line(self) -> None:
+        page = self.open_cluster("/?view=heat")
+
+        def publish_and_look() -> bool:
+            # A period of the map has no cells if the log covers too little of it.
+            self.tell(self.nodes[1], *(event_json("Wal.Fsync", 1, shard, node=1, ms=2) for shard in range(SHARDS)))
+            return "max" in page.text(".picture .labels")
+
+        page.wait_for("the map has cells", publish_and_look)
+        self.resize(page, 1280, 705)
+        page.run("arguments[0].focus({preventScroll: true})", page.shown(".picture [role=slider]"))
+        for key in (Keys.DOWN, Keys.PAGE_DOWN, Keys.PAGE_DOWN):
+            press_and_draw(page, key)
+            self.assertTrue(page.run(_CURSOR_IS_UNCOVERED))

@@ -17,8 +17,9 @@ import { Shards } from "./shards/shards.js";
 import { Share } from "./story/share.js";
 import { Story } from "./story/story.js";
 import { byId, setAttribute, setAttributes, setHidden } from "./ui/dom.js";
-import { measure, scrollIfNeeded } from "./ui/layout.js";
+import { measure } from "./ui/layout.js";
 import { fitPaperToWindow } from "./ui/print.js";
+import { Scrolling } from "./ui/scrolling.js";
 import { readTheme, watchTheme } from "./ui/theme.js";
 
 /** New data is drawn at this interval; user actions are drawn immediately. */
@@ -57,6 +58,7 @@ export class Scene {
     this.share = new Share(page);
     this.timeline = new Timeline(page);
     this.controls = new Controls(page);
+    this.scrolling = new Scrolling(page);
     watchTheme(() => this.invalidate());
     const resized = new ResizeObserver(() => this.invalidate());
     for (const id of ["wall", "cluster", "shards", "story-body", "events"]) resized.observe(byId(id));
@@ -154,6 +156,7 @@ export class Scene {
 
   #drawAll(/** @type {Model} */ model) {
     const { page } = this;
+    this.scrolling.savePlace();
     this.#drawMode();
     this.tab.draw();
     if (page.isWall) {
@@ -182,11 +185,15 @@ export class Scene {
     this.share.draw();
     this.timeline.draw();
     this.controls.draw();
-    // The column of a phone scrolls by itself.
+    const viewBox = showsCluster ? this.shards.viewBox : undefined;
     const mustFit = showsCluster && !page.isPhone;
-    scrollIfNeeded(mustFit ? this.shards.leastClusterHeight(model) : 0);
+    const leastHeight = mustFit ? this.shards.leastClusterHeight(model) : 0;
+    // The next lanes may be those of another node or shard.
+    if (!page.hasLanes) this.scrolling.forgetPlace(this.shards.views.lanes?.root);
+    this.scrolling.decide(viewBox, leastHeight);
     this.story.draw(model);
     this.table.draw(model);
+    this.scrolling.restorePlace(viewBox);
   }
 
   /** Write the state of the page into attributes, which styles and tests read, and show the page or the wall. */

@@ -82,6 +82,11 @@ export class Shards {
     drawLegend(kind === "table" ? [] : [...this.#shown.legend, ...writesKeys(model.shards)]);
   }
 
+  /** The element in which the content of the shown view scrolls, unless the page does. */
+  get viewBox() {
+    return this.#shown.scroller ?? this.#shown.root;
+  }
+
   /** Return the height that the nodes and the view need, as `draw` has left them. */
   leastClusterHeight(/** @type {Model} */ model) {
     const aboveView = byId("shards-body").offsetTop - byId("nodes").offsetTop;

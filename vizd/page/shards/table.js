@@ -20,6 +20,7 @@ import {
 } from "../ui/dom.js";
 import { fittedNames } from "../ui/fitted-names.js";
 import { TABLE_ROW } from "../ui/layout.js";
+import { revealStart } from "../ui/scrolling.js";
 import { shardLabel, shardState, shardsOf } from "./label.js";
 import { Measurements } from "./measurements.js";
 
@@ -43,10 +44,7 @@ export class ShardTable {
   #rowsMemo = new Memo();
   /** The order and the filter that the user has chosen. */
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
-  /**
-   * Rows are costly, so only those in view are drawn until the table or the page scrolls. They then stay: without them,
-   * the note can need another line, and the page would start and stop scrolling in turn.
-   */
+  /** Rows are costly, so only those in view are drawn until the table or the page first scrolls. */
   #needsAllRows = false;
   /** Whether the bars have been drawn with data. The rows wait for that. */
   #hasBars = false;
@@ -76,6 +74,8 @@ export class ShardTable {
 
   #sortBy(column) {
     this.#changeView({ column, isReversed: column === this.#view.column && !this.#view.isReversed });
+    // The headings stay in view while the page scrolls, so the first rows can be above the window.
+    if (this.page.sizes.isPageScrolling) revealStart(this.scroller);
   }
 
   #changeView(view) {

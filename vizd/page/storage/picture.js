@@ -19,6 +19,7 @@ import {
   showEach,
 } from "../ui/dom.js";
 import { LEAST_SPAN, clipped, prepare, scaleOf } from "../ui/draw.js";
+import { alwaysScrolls } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
 import { MOVES, carriedOver, cursorIn, itemAt, moved } from "./cursor.js";
 
@@ -91,6 +92,7 @@ export class Picture {
   /** `rows` must be the same list until its content changes. */
   draw(/** @type {Plot} */ plot, /** @type {PictureRow[]} */ rows) {
     const { time } = this.page;
+    const hasOtherHeight = plot.shardsHeight !== this.#plot?.shardsHeight;
     this.#plot = plot;
     if (rows !== this.#rows) this.#setRows(rows);
     this.#drawCursor();
@@ -104,6 +106,9 @@ export class Picture {
     setHidden(this.hairline, time.hover === undefined);
     if (time.hover !== undefined) setStyles(this.hairline, { left: Math.round(plot.scale(time.hover)) });
     drawAxis(this.page, plot, this.axis);
+    // The picture grows when the page starts to scroll, which can move the keyboard's cursor behind the time line.
+    const hasGrown = hasOtherHeight && plot.isPageScrolling && !alwaysScrolls(plot.isPhone);
+    if (hasGrown && this.slider.matches(":focus-visible")) this.frame.scrollIntoView({ block: "nearest" });
   }
 
   #setRows(rows) {

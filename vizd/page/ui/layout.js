@@ -4,7 +4,7 @@
  * `styles/cluster.css` and `styles/layout.css` set.
  */
 import { clamp } from "../data/lists.js";
-import { byId, setAttribute } from "./dom.js";
+import { byId } from "./dom.js";
 
 /** More nodes are drawn as a raster. */
 export const MAX_ROWS = 8;
@@ -35,7 +35,7 @@ const LARGE_HEIGHT = 1_200;
 /** In a lower window, the page always scrolls. */
 const LEAST_HEIGHT = 700;
 /** The attribute of the document with which the page grows with its content. */
-const SCROLLS = "data-scrolls";
+export const SCROLLS = "data-scrolls";
 /** Few nodes use the free height for their plots, up to this. */
 const MAX_ROW_HEIGHT = 140;
 const MIN_ROW_HEIGHT = 44;
@@ -58,25 +58,13 @@ function screenOf(isPhone, isLarge) {
   return innerWidth >= USUAL_WIDTH ? USUAL : SMALL;
 }
 
-const isLowWindow = () => innerHeight < LEAST_HEIGHT;
-const isPageScrolling = () => document.documentElement.hasAttribute(SCROLLS);
+/** Whether the page scrolls in this window whatever it shows. */
+export const alwaysScrolls = (isPhone) => isPhone || innerHeight < LEAST_HEIGHT;
+export const isPageScrolling = () => document.documentElement.hasAttribute(SCROLLS);
 
 /** Return the height that the window has for nodes and shards, whether the page scrolls or not. */
-function heightInWindow() {
+export function heightInWindow() {
   return innerHeight - byId("header").offsetHeight - byId("timeline").offsetHeight;
-}
-
-/**
- * Let the page scroll if the window is low, or has no room for the nodes and shards that were just drawn.
- * @param {number} leastHeight the height that they need together
- */
-export function scrollIfNeeded(leastHeight) {
-  const isCut = leastHeight > heightInWindow();
-  const wasScrolling = isPageScrolling();
-  setAttribute(document.documentElement, SCROLLS, isCut || isLowWindow());
-  // The table now has its whole height, which can move the row with the focus out of the window.
-  const focused = byId("shards").querySelector(":focus");
-  if (isCut && !wasScrolling) focused?.scrollIntoView({ block: "nearest" });
 }
 
 /**
@@ -97,12 +85,12 @@ export function measure(isPhone, nodes, shardCount, { picture, isTableChosen }) 
   const scrollbarWidth = innerWidth - byId("page").clientWidth;
   const areColumnsWideEnough = shardCount * SHARD_COLUMN <= width + scrollbarWidth;
   // Unless the page scrolls anyway, no size may grow with it: it would then continue to scroll without need.
-  const alwaysScrolls = isPhone || isLowWindow();
+  const height = alwaysScrolls(isPhone) ? cluster.clientHeight : heightInWindow();
   const sizes = {
     x: screen.gutter,
     width,
     total,
-    height: alwaysScrolls ? cluster.clientHeight : heightInWindow(),
+    height,
     row: screen.row,
     cell: screen.cell,
     nameLine: isPhone ? PHONE_NAME_LINE : 0,
