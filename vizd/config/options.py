@@ -114,7 +114,7 @@ OPTIONS = (
         "buffer-minutes",
         parsers.whole_number(1, 1440),
         default="60",
-        help="maximum age of events in the log, in minutes",
+        help="how long the log keeps events, in minutes",
     ),
     Option(
         "buffer-mb",

@@ -23,7 +23,7 @@ MAX_IN_FLIGHT = 50_000
 """Events that a node may send beyond ``Ack.received_through``: half the inbox, so that one node cannot fill it."""
 SLOW_LINK_IN_FLIGHT = 1_200
 """The highest advice for a link that has not shown that it is fast. At 64 kbit/s, so many usual events of 25 bytes
-need about 4 s. With exactly two ``PIECE_EVENTS``, nodes in a flood settled into unequal shares."""
+need about 4 s. With exactly two ``PIECE_EVENTS``, nodes in a flood get unequal shares."""
 _LINK_PERIOD_S = 2.0
 """A link is measured over this time. It exceeds a round trip, so the advice also grows on a link with a long delay."""
 WATCHER_ACK_S = 3.0
