@@ -200,7 +200,8 @@ class HeaderTests(ClusterCase):
         page.run("arguments[0].focus()", first_button)
         for _ in range(3):
             ActionChains(page.driver).key_down(Keys.SHIFT).send_keys(Keys.TAB).key_up(Keys.SHIFT).perform()
-            page.wait_for("the focus is in view", lambda: seen(page, ":focus"))
+            page.run(_AFTER_DRAWING)
+            self.assertTrue(seen(page, ":focus"))
         page.run("scrollTo(0, 0)")
         page.run(_AFTER_DRAWING)
         page.run("addEventListener('scrollend', () => { window.endedAt = scrollY })")
@@ -238,6 +239,14 @@ class PlaceTests(ClusterCase):
 
     def test_a_death_does_not_move_the_page_or_hide_the_field_with_the_focus(self) -> None:
         page = self.open_table(1536, 730, node_count=12)
+
+        def load_without_rows_of_nodes() -> bool:
+            page.driver.refresh()
+            page.wait_for("it is loaded", lambda: page.find(TABLE_ROWS) and "12 nodes" in page.part("headline"))
+            return not page.find("#rows .row")
+
+        # A page whose clock lags can first show a time before a new node's verdict. It then keeps a row for that node.
+        page.wait_for("no node has a row", load_without_rows_of_nodes)
         self.assertFalse(page.run(_SCROLLS))
         page.shown("#find-shard").click()
         self.kill_node(12)
@@ -267,6 +276,40 @@ class PlaceTests(ClusterCase):
         for key in ("1", "7", Keys.BACKSPACE, Keys.BACKSPACE):
             press_and_draw(page, key)
             self.assertTrue(seen(page, "#find-shard"))
+        self.resize(page, 1280, 500)
+        page.run("scrollTo(0, 0)")
+        press_and_draw(page, "7")
+        self.assertTrue(seen(page, "#find-shard"))
+        self.assertIn(0, seen(page))
+
+    def test_an_old_place_does_not_hide_the_view_or_the_node_that_was_clicked(self) -> None:
+        page = self.open_table(1280, 600)
+
+        def click(selector: str) -> None:
+            page.find(selector)[0].click()
+            page.run(_AFTER_DRAWING)
+
+        click("#rows .name")
+        scroll_to_end(page)
+        click("#shards-table")
+        self.assertIn(0, seen(page))
+
+        scroll_to_end(page)
+        click(f"{TABLE_ROWS}:last-child")
+        page.run("scrollTo(0, 0)")
+        click("#rows .name")
+        click("#rows .name")
+        self.assertEqual(page.run("return scrollY"), 0)
+
+    def test_a_table_that_replaces_the_grid_by_itself_does_not_go_to_its_old_place(self) -> None:
+        page = self.open_table(1366, 720)
+        page.run("scrollTo(0, 300)")
+        page.shown("#shards-leaders").click()
+        page.shown(GRID_ROWS)
+        page.run("scrollTo(0, 0)")
+        self.tell(self.connect(NODES + 1, "node-9"), alive(NODES + 1))
+        page.shown(TABLE_ROWS)
+        self.assertEqual(page.run("return scrollY"), 0)
 
     def test_the_cursor_of_the_heat_map_is_not_behind_the_time_line(self) -> None:
         page = self.open_cluster("/?view=heat")

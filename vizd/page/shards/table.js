@@ -20,7 +20,7 @@ import {
 } from "../ui/dom.js";
 import { fittedNames } from "../ui/fitted-names.js";
 import { TABLE_ROW } from "../ui/layout.js";
-import { revealStart } from "../ui/scrolling.js";
+import { revealRest, revealStart } from "../ui/scrolling.js";
 import { shardLabel, shardState, shardsOf } from "./label.js";
 import { Measurements } from "./measurements.js";
 
@@ -67,7 +67,7 @@ export class ShardTable {
     }
     this.body = add(table, "tbody");
     const input = element("input", undefined, { inputmode: "numeric", size: 5, id: "find-shard" });
-    input.addEventListener("input", () => this.#changeView({ text: input.value.replace(/\D/g, "") }));
+    input.addEventListener("input", () => this.#find(input.value.replace(/\D/g, "")));
     this.note = element("span");
     this.footer = add(this.root, "p.table-note", [this.note, element("label", ["Find shard ", input])]);
   }
@@ -76,6 +76,15 @@ export class ShardTable {
     this.#changeView({ column, isReversed: column === this.#view.column && !this.#view.isReversed });
     // The headings stay in view while the page scrolls, so the first rows can be above the window.
     if (this.page.sizes.isPageScrolling) revealStart(this.scroller);
+  }
+
+  #find(text) {
+    this.#changeView({ text });
+    const { isPageScrolling, isPhone } = this.page.sizes;
+    // On a phone, the field at the end must stay above the keyboard.
+    const block = isPhone ? "end" : "nearest";
+    // The field stays in view, so the browser does not scroll to the matches. They are drawn earlier in that frame.
+    if (isPageScrolling) requestAnimationFrame(() => revealRest(this.root, block));
   }
 
   #changeView(view) {

@@ -28,6 +28,9 @@ export class Scrolling {
   #box;
   #windowSize;
   #story;
+  #choice;
+  /** What the user has clicked since the last frame. */
+  #clicked;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -36,6 +39,7 @@ export class Scrolling {
     const setHeight = () => document.documentElement.style.setProperty("--drawn-header", `${header.offsetHeight}px`);
     new ResizeObserver(setHeight).observe(header);
     document.addEventListener("keydown", revealTabStop);
+    byId("cluster").addEventListener("click", ({ target }) => (this.#clicked = target));
   }
 
   savePlace() {
@@ -51,7 +55,7 @@ export class Scrolling {
     });
   }
 
-  /** Drop the place of a view that will have other content when it is shown again. */
+  /** Let the view in `box` be shown next as if for the first time. */
   forgetPlace(box) {
     this.#places.delete(box);
   }
@@ -61,12 +65,18 @@ export class Scrolling {
    * @param {number} leastHeight the height that they need together
    */
   decide(box, leastHeight) {
+    const { shardView, hasLanes, selection, isPhone } = this.page;
+    const choice = `${shardView}/${hasLanes}/${selection.hasEvents}`;
+    // If data or a window size replaces the view, as the grid by the table, the user has not asked for an old place.
+    if (box !== this.#box && choice === this.#choice) this.forgetPlace(box);
+    this.#choice = choice;
+
     this.#windowSize = `${innerWidth}x${innerHeight}`;
     const place = this.#places.get(box);
     const hasScrolled = place?.scrolls === true && place.windowSize === this.#windowSize;
     // A view that returns to the top of the page has no place to lose, so it is fitted anew.
     const continues = hasScrolled && (box === this.#box || place.pageY > 0);
-    const scrolls = continues || alwaysScrolls(this.page.isPhone) || leastHeight > heightInWindow();
+    const scrolls = continues || alwaysScrolls(isPhone) || leastHeight > heightInWindow();
     setAttribute(document.documentElement, SCROLLS, scrolls);
   }
 
@@ -77,6 +87,8 @@ export class Scrolling {
     // Where the story moves with the page, the old place could hide what the user has just opened in it.
     const hasOpenedStory = story !== this.#story && alwaysScrolls(isPhone);
     const isOtherView = box !== this.#box;
+    const clicked = this.#clicked;
+    this.#clicked = undefined;
     this.#story = story;
     this.#box = box;
     if (!box || !isPageScrolling() || hasOpenedStory) return;
@@ -84,7 +96,7 @@ export class Scrolling {
     const place = this.#places.get(box);
     const hasStarted = place?.scrolls === false;
     if (hasStarted) keepSeenRows(box, place);
-    else if (isOtherView && place) returnTo(box, place);
+    else if (isOtherView && place) returnTo(box, place, clicked);
     const isStartedByResize = hasStarted && place.windowSize !== this.#windowSize;
     if (isOtherView || isStartedByResize) revealFocus();
   }
@@ -93,6 +105,11 @@ export class Scrolling {
 /** Scroll the page back to the start of `element`, if that has left the view at the top. */
 export function revealStart(element) {
   if (element.getBoundingClientRect().top < uncoveredArea().top) element.scrollIntoView({ block: "start" });
+}
+
+/** Scroll the page on to `element`, if its end is below the view. `block` is that of `scrollIntoView`. */
+export function revealRest(element, block) {
+  if (element.getBoundingClientRect().bottom > uncoveredArea().bottom) element.scrollIntoView({ block });
 }
 
 const contentTop = (box) => box.getBoundingClientRect().top - box.scrollTop;
@@ -112,10 +129,14 @@ function keepSeenRows(box, /** @type {Place} */ { top, boxY, hasFocus }) {
   scrollBy(0, contentTop(box) - Math.min(top, lowestTop));
 }
 
-function returnTo(box, /** @type {Place} */ { top, pageY }) {
-  if (pageY === 0) scrollTo(0, 0);
+/** Scroll to a place, unless that would hide the view or the node that the user has `clicked`. */
+function returnTo(box, /** @type {Place} */ { top, pageY }, clicked) {
   // What is above the view may have another height by now.
-  else scrollBy(0, contentTop(box) - top);
+  const distance = pageY === 0 ? -scrollY : contentTop(box) - top;
+  const hidesChosenView = clicked?.closest("#shard-views") && distance < 0;
+  const hidesNode =
+    clicked?.closest("#nodes") && clicked.getBoundingClientRect().bottom - distance < uncoveredArea().top;
+  if (!hidesChosenView && !hidesNode) scrollBy(0, distance);
 }
 
 function revealFocus() {
@@ -133,6 +154,7 @@ function revealTabStop({ key, altKey, ctrlKey, metaKey }) {
   if (!movesFocus || !isPageScrolling()) return;
   requestAnimationFrame(() => {
     const focused = document.querySelector(":is(#cluster, #story) :focus");
-    focused?.scrollIntoView({ block: "nearest" });
+    const { top, bottom } = uncoveredArea();
+    if (focused && focused.clientHeight <= bottom - top) focused.scrollIntoView({ block: "nearest" });
   });
 }
