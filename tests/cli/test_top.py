@@ -85,7 +85,8 @@ class ModelTests(SynchronousTestCase):
 
     def test_the_verdict_has_the_most_severe_open_finding_and_the_number_of_others(self) -> None:
         self.assertEqual(verdict_of(self.model), ("unknown", "No node has published anything yet."))
-        self.model.update_statuses(cluster(node_is(1), shard_is(7, 1)))
+        self.model.has_statuses = False
+        self.model.process_message(batch(fsync(1, 2)), NOW_MS)
         self.assertEqual(verdict_of(self.model), ("well", "No findings."))
         for each in (finding(1, "warning"), finding(2), finding(3, is_open=False)):
             self.model.process_message(each, NOW_MS)
@@ -110,11 +111,16 @@ class ModelTests(SynchronousTestCase):
             self.model.process_message(summary, NOW_MS)
             self.assertEqual(verdict_of(self.model)[0], expected)
 
+    def test_the_verdict_is_unknown_and_denies_no_findings_while_a_daemon_with_summaries_has_sent_none(self) -> None:
+        expected = ("unknown", "The daemon has sent no summary, so problems may be missing here.")
+        for status in (node_is(1), shard_is(7, 1), shard_is(8, None, "unknown")):
+            self.model.update_statuses(cluster(status))
+            self.assertEqual(verdict_of(self.model), expected)
+        self.model.update_coverage({"nodes": [{"node": 1, "name": "one", "connected": False, "lost": []}]})
+        self.assertEqual(verdict_of(self.model), expected)
+
     def test_the_verdict_is_unknown_if_data_is_missing(self) -> None:
-        self.model.update_statuses(cluster(node_is(1)))
-        self.assertEqual(verdict_of(self.model), ("unknown", "No findings, but no shard has reported a leader."))
-        self.model.update_statuses(cluster(shard_is(7, 1), shard_is(8, None, "unknown")))
-        self.assertEqual(verdict_of(self.model), ("unknown", "No findings, but the leader of s8 is not known."))
+        self.model.has_statuses = False
         node = {"node": 1, "name": "one", "connected": False, "lost": [{"events": 7}, {"events": None}]}
         self.model.update_coverage({"nodes": [node]})
         self.assertEqual(verdict_of(self.model), ("unknown", "No findings, but there is no data from one."))
@@ -585,6 +591,11 @@ class TerminalTests(VizctlCase):
         dumb = Terminal(self, 80, 24, "--once", TERM="dumb")
         dumb.wait_for("node 39")
         self.assertEqual(dumb.wait_end(), 0)
+
+    def test_with_forced_colours_it_still_prints_one_screen_without_a_terminal(self) -> None:
+        self.publish()
+        text = self.ask("top", FORCE_COLOR="1", TERM="xterm")
+        self.assertEqual(text.count("nodes (1)"), 1)
 
     def test_without_a_daemon_it_reports_an_error(self) -> None:
         self.assertIn("no daemon at", self.trouble("top", "--url", f"http://{self.closed_port()}"))

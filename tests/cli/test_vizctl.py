@@ -4,7 +4,6 @@ import asyncio
 import io
 import json
 import os
-import pty
 import re
 import shutil
 import signal
@@ -18,11 +17,10 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import event_json
 from tests.support.file_content import read_content
 from tests.support.incident_maps import incident as incident_map
-from tests.support.processes import preloaded
 from tests.support.processes.bad_network import numbered, numbers
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.redis_server import RedisServer
-from tests.support.processes.vizctl import VIZCTL, RunningCommand, VizctlCase, environment
+from tests.support.processes.vizctl import VIZCTL, RunningCommand, VizctlCase, environment, run_in_terminal
 from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
@@ -607,6 +605,12 @@ class ErrorTests(VizctlCase):
         ):
             self.assertIn(said, self.trouble(*arguments, status=2))
 
+    def test_the_error_for_a_duration_in_last_names_the_option_for_times(self) -> None:
+        for command in ("history", "tail"):
+            error = self.trouble(command, "--last", "5m", status=2)
+            self.assertRegex(error, "'5m': --last counts events.*vizctl history --from -5m")
+            self.assertIn("not in the range", self.trouble(command, "--last", "0", status=2))
+
     def test_an_unknown_option_gets_the_nearest_name_or_all_names(self) -> None:
         for arguments, hint in (
             (("history", "--since", "-5m"), "the nearest known one is --from (see vizctl history --help)"),
@@ -714,21 +718,8 @@ class TerminalTests(VizctlCase):
         """
         for each in stdout:
             self.addCleanup(os.close, each)
-        far, near = pty.openpty()
-        process = preloaded.PreloadedProcess(
-            "vizctl", "--url", self.url, *arguments, cwd=str(Path.cwd()), stdout=(near, *stdout)[-1], stderr=near,
-            environment=environment(TERM="xterm-256color", COLUMNS=str(columns), **extra),
-        )  # fmt: skip
-        os.close(near)
-        heard = b""
-        try:
-            while piece := os.read(far, 1 << 16):
-                heard += piece
-        except OSError:  # The process has closed its end of the terminal.
-            pass
-        os.close(far)
-        self.assertEqual(process.wait(TIMEOUT_S), 0)
-        return heard.decode()
+        _, writing_end = stdout or (None, None)
+        return run_in_terminal(columns, "--url", self.url, *arguments, stdout=writing_end, **extra)
 
     def test_colours_are_only_for_terminals_and_can_be_disabled(self) -> None:
         self.publish()
@@ -753,6 +744,11 @@ class TerminalTests(VizctlCase):
     def test_an_export_shows_its_progress(self) -> None:
         self.publish()
         self.assertRegex(self.in_terminal(120, "export", self.mktemp()), r"(?s)\d%.*3 events in 1 window")
+
+    def test_forced_colours_cause_no_progress_bar_without_a_terminal(self) -> None:
+        self.publish()
+        done = self.vizctl("--url", self.url, "export", self.mktemp(), FORCE_COLOR="1", TERM="xterm")
+        self.assertRegex(done.stderr, r"\A3 events in 1 window.*\n\Z")
 
     def test_the_output_fits_into_twenty_columns(self) -> None:
         self.publish()

@@ -5,17 +5,35 @@ from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from typing import Any
 
+import click
+
 from vizd.cli.output import Output
 from vizd.client.api import Api
 from vizd.client.messages import Batch, Event
 
-__all__ = ["MAX_LAST", "HistoryItem", "LastEvents", "newest_items"]
+__all__ = ["LAST_TYPE", "HistoryItem", "LastEvents", "newest_items"]
 
 MAX_LAST = 100_000
 """The highest value of ``--last``. Its events are kept in memory, and this many take about 100 MB."""
 
 HistoryItem = dict[str, Any]
 """An item of ``Api.history``: a batch, a gap, or the totals at the end."""
+
+
+class _EventCountType(click.IntRange):
+    """A number of events. Its error also helps a user who has typed a duration, as in ``--last 5m``."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        try:
+            count = int(value)
+        except ValueError:
+            advice = "for a time range, use a command such as vizctl history --from -5m"
+            self.fail(f"{value!r}: --last counts events, as in --last 100; {advice}", param, ctx)
+        return super().convert(count, param, ctx)
+
+
+LAST_TYPE = _EventCountType(1, MAX_LAST)
+"""The type of ``--last``."""
 
 
 async def newest_items(items: AsyncGenerator[HistoryItem, None], count: int) -> AsyncGenerator[HistoryItem, None]:

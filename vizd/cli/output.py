@@ -24,7 +24,7 @@ from vizd.client.messages import Disconnected
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import EventClass
 
-__all__ = ["Output", "new_console", "print_start_of_csv"]
+__all__ = ["Output", "is_real_terminal", "new_console", "print_start_of_csv"]
 
 _EVENT_COLOURS: dict[EventClass | None, str] = {EventClass.TRANSITION: "yellow", EventClass.PHASE: "cyan"}
 _SEVERITY_COLOURS = {"critical": "red", "warning": "yellow"}
@@ -234,6 +234,12 @@ def new_console() -> Console:
     if context is not None and context.color is False:
         return Console(highlight=False, no_color=True)
     return Console(highlight=False)
+
+
+def is_real_terminal(console: Console) -> bool:
+    """Return whether a console writes to a terminal, and Rich treats it as one."""
+    # With FORCE_COLOR or TTY_COMPATIBLE, ``is_terminal`` is also true for a pipe or a file.
+    return console.is_terminal and console.file.isatty()
 
 
 def _gap_text(gap: Mapping[str, Any]) -> str:

@@ -9,6 +9,8 @@ from contextlib import contextmanager
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 
+from vizd.cli.output import is_real_terminal
+
 __all__ = ["UpdateProgress", "progress_bar"]
 
 UpdateProgress = Callable[[int, int, int], None]
@@ -21,7 +23,7 @@ def progress_bar(is_enabled: bool = True) -> Iterator[UpdateProgress]:
     """Show a progress bar if it is enabled and standard error is a terminal. Yield the function that updates it."""
     console = Console(stderr=True)
     # A disabled ``Progress`` would be simpler, but in some versions of Rich it prints an empty line.
-    if not (console.is_terminal and is_enabled):
+    if not (is_real_terminal(console) and is_enabled):
         yield lambda at_ms, from_ms, to_ms: None
         return
     columns = (BarColumn(), TextColumn("{task.percentage:>3.0f}%"), TimeRemainingColumn())

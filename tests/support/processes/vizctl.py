@@ -2,6 +2,7 @@
 
 import json
 import os
+import pty
 import shutil
 import signal
 import subprocess
@@ -35,8 +36,35 @@ NAME = "no\x1b[31mde"
 
 def environment(**extra: str) -> dict[str, str]:
     """Return the environment without variables that change the output."""
-    dropped = ("VIZCTL_", "NO_COLOR", "COLUMNS", "LINES")
+    dropped = ("VIZCTL_", "NO_COLOR", "FORCE_COLOR", "TTY_COMPATIBLE", "COLUMNS", "LINES")
     return {name: text for name, text in os.environ.items() if not name.startswith(dropped)} | extra
+
+
+def run_in_terminal(columns: int, *arguments: str, stdout: int | None = None, **extra: str) -> str:
+    """Run ``vizctl``, which has to succeed. Return what both of its streams have printed to a terminal of this width.
+
+    :param stdout: a file descriptor that gets the standard output instead.
+    """
+    far, near = pty.openpty()
+    process = preloaded.PreloadedProcess(
+        "vizctl",
+        *arguments,
+        cwd=str(Path.cwd()),
+        stdout=near if stdout is None else stdout,
+        stderr=near,
+        environment=environment(TERM="xterm-256color", COLUMNS=str(columns), **extra),
+    )
+    os.close(near)
+    printed = b""
+    try:
+        while piece := os.read(far, 1 << 16):
+            printed += piece
+    except OSError:  # The process has closed its end of the terminal.
+        pass
+    os.close(far)
+    status = process.wait(TIMEOUT_S)
+    assert status == 0, f"vizctl has ended with {status}: {printed!r}"
+    return printed.decode()
 
 
 class RunningCommand:

@@ -14,7 +14,7 @@ import click
 
 from vizd.cli.commands.tail import print_stream
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
-from vizd.cli.last_events import MAX_LAST, HistoryItem, newest_items
+from vizd.cli.last_events import LAST_TYPE, HistoryItem, newest_items
 from vizd.cli.lookup import daemon_now_ms, load_node_names, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
@@ -38,7 +38,7 @@ __all__ = ["history"]
 @click.option(
     "--limit", type=click.IntRange(1), metavar="N", help="at most N events, in whole windows; at least one window"
 )
-@click.option("--last", type=click.IntRange(1, MAX_LAST), metavar="N", help="only the newest N events")
+@click.option("--last", type=LAST_TYPE, metavar="N", help="only the newest N events")
 @click.option("--follow", is_flag=True, help="continue with new events, until Ctrl-C")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_filter_options

@@ -14,7 +14,7 @@ import click
 
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.followed_history import Restart, position_at, wait_for_restart
-from vizd.cli.last_events import MAX_LAST, LastEvents
+from vizd.cli.last_events import LAST_TYPE, LastEvents
 from vizd.cli.lookup import load_node_names, read_state_without_events, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
@@ -37,7 +37,7 @@ _SKIPPING_REASONS = ("restart", "slow")
 
 
 @click.command()
-@click.option("--last", type=click.IntRange(1, MAX_LAST), metavar="N", help="first show the newest N past events")
+@click.option("--last", type=LAST_TYPE, metavar="N", help="first show the newest N past events")
 @with_filter_options
 @with_common_options
 def tail(options: CommonOptions, last: int | None, filter_options: FilterOptions) -> None:

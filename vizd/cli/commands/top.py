@@ -8,7 +8,7 @@ import click
 from rich.console import Console
 
 from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output, new_console
+from vizd.cli.output import Output, is_real_terminal, new_console
 from vizd.cli.running import run_to_end
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import NodeRow
@@ -44,7 +44,7 @@ def top(options: CommonOptions, once: bool) -> None:
 
 
 async def _run_top(options: CommonOptions, console: Console, *, once: bool) -> None:
-    can_redraw = console.is_terminal and not console.is_dumb_terminal
+    can_redraw = is_real_terminal(console) and not console.is_dumb_terminal
     is_live = can_redraw and not once and not options.is_json
     screen = Top(options, console, is_live=is_live)
     subscription = Subscription(findings=True, incidents=True, max_kbps=MAX_KBPS)
@@ -82,7 +82,7 @@ async def _print_screens(screen: Top, console: Console, *, once: bool) -> None:
     await asyncio.sleep(FIRST_DATA_S)
     while True:
         console.print(screen.render())
-        if once or not console.is_terminal:
+        if once or not is_real_terminal(console):
             return
         await asyncio.sleep(PLAIN_REFRESH_S)
 

@@ -1,7 +1,7 @@
 """The first line of ``top``, which is also the output of ``vizctl status``: how the cluster is doing.
 
 The daemon's summary says this. Without a summary, because the daemon is older or the connection is lost, the verdict
-is inferred from the findings, and from what is known about nodes and leaders.
+is inferred from the findings, and from what is known about the nodes.
 """
 
 from collections.abc import Sequence
@@ -14,7 +14,7 @@ from vizd.client.messages import Summary
 __all__ = ["Verdict", "verdict_of"]
 
 _MAX_NAMES = 3
-"""A sentence names at most this many nodes or shards, and counts the others."""
+"""A sentence names at most this many nodes, and counts the others."""
 
 
 class Verdict(NamedTuple):
@@ -87,17 +87,15 @@ def _missing_data_text(model: Model) -> str | None:
         return f"No current data: {model.statuses_error}"
     if not model.nodes:
         return "No node has published anything yet."
+    # Each daemon that has statuses also has summaries. It sends neither these nor findings if a proxy has removed the
+    # query of the WebSocket.
+    if model.has_statuses:
+        return "The daemon has sent no summary, so problems may be missing here."
     labels = model.labels
     # A node that has left the cluster on purpose is not expected to send data.
     absent = [labels[node.number] for node in model.nodes.values() if node.is_disconnected and node.state != "left"]
     if absent:
         return f"No findings, but there is no data from {_join_names(absent)}."
-    has_leader = any(shard["state"] == "led" for shard in model.shards.values())
-    if model.has_statuses and not has_leader:
-        return "No findings, but no shard has reported a leader."
-    unknown_shards = [f"s{shard}" for shard in model.unknown_leaders]
-    if unknown_shards:
-        return f"No findings, but the leader of {_join_names(unknown_shards)} is not known."
     return None
 
 
