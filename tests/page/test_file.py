@@ -11,7 +11,7 @@ from selenium.webdriver import Keys
 from tests.support.events.decoded import fsyncs
 from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.served_cluster import ServedCluster
-from tests.support.page.case import PageTestCase
+from tests.support.page.case import STOPPED_SERVER, PageTestCase
 from tests.support.page.event_table import EventTable
 from tests.support.page.times import is_inverted
 from tests.support.processes.vizctl import RunningCommand
@@ -20,7 +20,7 @@ from vizd.diagnosis.verdicts.status_history import StatusHistory
 
 
 class FileTests(PageTestCase):
-    forgiven = "ERR_CONNECTION_REFUSED"
+    forgiven = STOPPED_SERVER
 
     def setUp(self) -> None:
         """Node 2 dies at 05:46:50 UTC. The file ends 30 s later."""

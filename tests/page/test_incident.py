@@ -8,7 +8,7 @@ from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
 from tests.support.events.decoded import event_json
-from tests.support.page.case import SHARDS, DeadNodeCase, PageTestCase, alive, elected
+from tests.support.page.case import SHARDS, STOPPED_SERVER, DeadNodeCase, PageTestCase, alive, elected
 from tests.support.page.chromium import HIDE_TAB, Page
 from tests.support.page.event_table import EventTable
 from tests.support.tcp_proxy import Proxy
@@ -307,7 +307,7 @@ class TimeZoneTests(DeadNodeCase):
 class BrowserTests(DeadNodeCase):
     """Browsers and proxies that withhold something from the page."""
 
-    forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
+    forgiven = STOPPED_SERVER
 
     def prepared(self, script: str) -> Page:
         """Return a tab in which ``script`` runs before each page."""
@@ -365,7 +365,7 @@ class BrowserTests(DeadNodeCase):
 
 
 class BackgroundTests(PageTestCase):
-    forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
+    forgiven = STOPPED_SERVER
 
     def test_the_title_and_the_icon_follow_in_a_background_tab_and_the_user_is_notified(self) -> None:
         nodes = [self.connect(number, f"node-{number}") for number in (1, 2, 3)]
@@ -393,7 +393,7 @@ class BackgroundTests(PageTestCase):
 
 
 class PastTests(DeadNodeCase):
-    forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
+    forgiven = STOPPED_SERVER
 
     def test_an_earlier_time_is_called_loading_until_its_data_is_complete(self) -> None:
         proxy = Proxy(self.daemon.http_port)

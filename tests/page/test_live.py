@@ -10,7 +10,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.support.durations import is_recording, record_duration
 from tests.support.events.decoded import event_json
-from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import reload_and_hold_answers
@@ -307,7 +307,7 @@ class ConnectionTests(PageTestCase):
 
     # The browser reports each interrupted request, and the page cannot prevent that. The same holds for requests to a
     # new daemon about windows that only the old one had.
-    forgiven = r"net::ERR_|WebSocket connection to \S+ failed|/api/state\?at=\S+ .*\b410\b"
+    forgiven = rf"{STOPPED_SERVER}|/api/state\?at=\S+ .*\b410\b"
 
     def setUp(self) -> None:
         super().setUp()
@@ -385,7 +385,7 @@ class ConnectionTests(PageTestCase):
 class ShortInterruptionTests(PageTestCase):
     """The page reconnects before it has become stale."""
 
-    forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
+    forgiven = STOPPED_SERVER
 
     def test_an_incident_that_has_ended_meanwhile_is_not_shown_as_open(self) -> None:
         self.assertEqual(run_simulator("--grpc", f"127.0.0.1:{self.daemon.grpc_port}", "--seconds", "1").returncode, 0)

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.events.decoded import WindowEvent, window_event
-from tests.support.page.case import PageTestCase, alive
+from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive
 from tests.support.page.chromium import Page
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.page.recorded_log import HOUR_MS, SECOND_MS, write_log
@@ -30,7 +30,7 @@ class LongIncidentCase(PageTestCase):
         before the daemon starts. Without them, the daemon first saves it in the archive, but the test waits longer.
     """
 
-    forgiven = r"WebSocket connection to \S+ failed|net::ERR_"
+    forgiven = STOPPED_SERVER
     dead_hours = 2
     recent_s = 150
 

@@ -1,7 +1,7 @@
 """The page receives data over HTTP and over the stream. It shows the newest, in whichever order they arrive."""
 
 from tests.support.events.decoded import event_json
-from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import (
     deliver_answers,
@@ -61,7 +61,7 @@ class SummaryTests(PageTestCase):
 
 
 class EventTableTests(PageTestCase):
-    forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
+    forgiven = STOPPED_SERVER
 
     def setUp(self) -> None:
         super().setUp()

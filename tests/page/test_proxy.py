@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.events.decoded import event_json
-from tests.support.page.case import PageTestCase, alive
+from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive
 from tests.support.page.chromium import HIDE_TAB, Page
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.processes.reverse_proxies import Nginx
@@ -41,7 +41,7 @@ def seconds_without_data(headline: str) -> float:
 
 class NginxTests(PageTestCase):
     # The browser reports each failed request, and the page cannot prevent that.
-    forgiven = r"net::ERR_|WebSocket connection to \S+ failed|status of (404|410|502)"
+    forgiven = rf"{STOPPED_SERVER}|status of (404|410|502)"
 
     def setUp(self) -> None:
         super().setUp()

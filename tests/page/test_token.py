@@ -4,7 +4,7 @@ from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
-from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
@@ -84,7 +84,7 @@ class TokenTests(PageTestCase):
         self.assertEqual(page.find("#token[open]"), [])
 
     def test_after_a_restart_with_an_empty_log_and_a_token_the_old_nodes_are_gone(self) -> None:
-        self.forgiven += "|net::ERR_|WebSocket connection"
+        self.forgiven += f"|{STOPPED_SERVER}"
         with_token = self.daemon
         self.daemon = super().start_daemon()
         proxy = Proxy(self.daemon.http_port)

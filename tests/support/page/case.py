@@ -18,7 +18,10 @@ from tests.support.processes.simulator import Cluster
 from tests.support.tcp_proxy import Proxy
 from vizd.client.publisher import Publisher
 
-__all__ = ["PageTestCase", "alive", "elected"]
+__all__ = ["STOPPED_SERVER", "PageTestCase", "alive", "elected"]
+
+STOPPED_SERVER = r"net::ERR_|WebSocket connection to \S+ failed"
+"""Matches Chromium's console messages about a server that stops: it refuses new requests, and cuts off running ones."""
 
 
 class PageTestCase(SynchronousTestCase):
