@@ -3,12 +3,12 @@
 from selenium.webdriver.common.keys import Keys
 
 from tests.support.events.decoded import event_json
-from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.case import DeadNodeCase, PageTestCase, alive, elected
 from tests.support.page.firefox import open_in_firefox
 
 
 class FirefoxTests(PageTestCase):
-    """There is one test, because each process of ``trial --jobs`` would start a browser of its own."""
+    """One test covers the usual tasks, because each process of ``trial --jobs`` would start a browser of its own."""
 
     open_url = staticmethod(open_in_firefox)
 
@@ -41,3 +41,19 @@ class FirefoxTests(PageTestCase):
         page.wait_for("the link is copied", lambda: page.text("#notice") == "The link is copied.")
         page.press("s")
         page.wait_for("the file is saved", lambda: any(each.endswith(".vizd") for each in page.saved_files))
+
+
+class LowWindowTests(DeadNodeCase):
+    open_url = staticmethod(open_in_firefox)
+
+    def test_the_first_click_on_the_time_line_does_not_move_the_table(self) -> None:
+        page = self.open("/?view=table", width=1280, height=600)
+        page.wait_for("it is loaded", lambda: page.text(".step") and "Elections of" in page.text(".table-note"))
+        page.wait_for("the incident has a past", lambda: page.box("#blocks button")["width"] >= 30)
+        page.run("scrollTo(0, 200)")
+        table_top = page.box(".scroller")["top"]
+
+        plot = page.box("#timeline-plot")
+        page.click_at(plot["right"] - 15, plot["top"] + 55)
+        page.wait_for("the past is loaded", lambda: page.part("headline").startswith("At "))
+        self.assertEqual(page.box(".scroller")["top"], table_top)

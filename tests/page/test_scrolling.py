@@ -1,11 +1,12 @@
 """The page scrolls if its nodes and shards do not fit into the window, and it keeps the user's place."""
 
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from selenium.webdriver import ActionChains, Keys
 
 from tests.support.events.decoded import event_json
-from tests.support.page.case import SHARDS, PageTestCase, alive, elected
+from tests.support.page.case import SHARDS, STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.content import PATIENCE_S
 
@@ -68,6 +69,24 @@ def scroll_to_end(page: Page) -> None:
 def press_and_draw(page: Page, *keys: str) -> None:
     page.press(*keys)
     page.run(_AFTER_DRAWING)
+
+
+def drag_sideways(page: Page, x: float, y: float) -> None:
+    """Drag the mouse 100 px to the right from this point of the window, in steps between which the page is drawn."""
+
+    def send(kind: str, distance: int) -> None:
+        page.command("Input.dispatchMouseEvent", type=kind, x=x + distance, y=y, button="left", clickCount=1)
+        page.run(_AFTER_DRAWING)
+
+    send("mousePressed", 0)
+    send("mouseMoved", 50)
+    send("mouseMoved", 100)
+    send("mouseReleased", 100)
+
+
+def open_comparison(page: Page) -> None:
+    plots = page.box("#rows")
+    drag_sideways(page, plots["right"] - 240, plots["top"] + 40)
 
 
 class ClusterCase(PageTestCase):
@@ -136,7 +155,7 @@ class ScrollingTests(ClusterCase):
         self.resize(page, 1536, 730)
         page.wait_for("the last shard is reached", lambda: page.run(_IS_REACHED, TABLE_ROWS, SHARDS - 1))
         for part in ("#story", "#timeline"):
-            box = page.run("return document.querySelector(arguments[0]).getBoundingClientRect().toJSON()", part)
+            box = page.box(part)
             self.assertEqual((box["top"] >= 0, box["bottom"] <= 730), (True, True), part)
         page.shown("#all-events").click()
         page.wait_for("the page does not scroll", lambda: not page.run(_SCROLLS))
@@ -159,6 +178,16 @@ class ScrollingTests(ClusterCase):
         page.run("document.querySelector('#timeline-plot').focus()")
         self.assertEqual(page.run("return scrollY"), 0)
 
+    def test_a_drag_on_the_labels_of_the_time_line_or_on_the_headline_does_not_scroll_the_page(self) -> None:
+        page = self.open_table(1536, 730, node_count=5)
+        plot = page.box("#timeline-plot")
+        positions = {}
+        for name, x, y in (("labels", plot["right"] - 300, plot["bottom"] + 4), ("headline", 60, 28)):
+            page.run("getSelection().empty(); scrollTo(0, 300)")
+            drag_sideways(page, x, y)
+            positions[name] = page.run("return scrollY")
+        self.assertEqual(positions, {"labels": 300, "headline": 300})
+
     def test_the_table_is_reached_below_a_raster_and_the_rows_of_dead_nodes(self) -> None:
         page = self.open_cluster("/?view=table", node_count=12)
         for node in (11, 12):
@@ -171,7 +200,7 @@ class ScrollingTests(ClusterCase):
 
 
 class HeaderTests(ClusterCase):
-    forgiven = "net::ERR_|WebSocket connection"  # One test kills the daemon.
+    forgiven = STOPPED_SERVER  # One test kills the daemon.
 
     def windows_with_headline(self, page: Page, *windows: tuple[int, int]) -> list[tuple[int, int]]:
         """Return the windows in which the headline is in view at the end of the page."""
@@ -300,6 +329,36 @@ class PlaceTests(ClusterCase):
         click("#rows .name")
         click("#rows .name")
         self.assertEqual(page.run("return scrollY"), 0)
+
+    def test_an_old_place_returns_with_the_list_of_incidents_but_not_with_a_story_that_has_plots(self) -> None:
+        page = self.open_table(1536, 730, node_count=5)
+        self.kill_node(2)
+        page.wait_for("the death is shown", lambda: "Node 2 died" in page.part("headline"))
+
+        def shows_plots_after(leave_shard: Callable[[], None]) -> bool:
+            page.run("scrollTo(0, 240)")
+            page.find(TABLE_ROWS)[4].click()
+            page.shown("[data-part=lanes]")
+            leave_shard()
+            page.shown(TABLE_ROWS)
+            return 1 in seen(page, "#rows .row")
+
+        shows_plots = {
+            "comparison": shows_plots_after(lambda: open_comparison(page)),
+            "incident": shows_plots_after(lambda: page.run("arguments[0].click()", page.shown("#blocks button"))),
+            "list": shows_plots_after(lambda: page.press("i")),
+        }
+        self.assertEqual(shows_plots, {"comparison": True, "incident": True, "list": False})
+
+    def test_back_from_the_events_to_a_comparison_restores_the_place(self) -> None:
+        page = self.open_table(1536, 730, node_count=5)
+        open_comparison(page)
+        page.wait_for("the URL has the comparison", lambda: "compare=" in page.run("return location.search"))
+        page.run("scrollTo(0, 400)")
+        press_and_draw(page, "e")
+        page.driver.back()
+        page.shown(TABLE_ROWS)
+        self.assertEqual(page.run("return scrollY"), 400)
 
     def test_a_table_that_replaces_the_grid_by_itself_does_not_go_to_its_old_place(self) -> None:
         page = self.open_table(1366, 720)

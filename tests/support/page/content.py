@@ -55,6 +55,10 @@ class PageContent(ABC):
         script = "return document.querySelector(arguments[0])?.textContent ?? ''"
         return " ".join(self.run(script, selector).split())
 
+    def box(self, selector: str) -> dict[str, float]:
+        """Return the edges and the size of the first element that matches, in CSS pixels of the window."""
+        return self.run("return document.querySelector(arguments[0]).getBoundingClientRect().toJSON()", selector)
+
     def part(self, name: str) -> str:
         """Return the text of a part of the page."""
         return self.text(f"[data-part={name}]")

@@ -183,8 +183,11 @@ class FirefoxPage(PageContent):
 
     def click(self, selector: str) -> None:
         """Click the middle of the first element that matches."""
-        script = "const {x, y, width, height} = document.querySelector(arguments[0]).getBoundingClientRect()"
-        x, y = self.run(f"{script}; return [x + width / 2, y + height / 2]", selector)
+        box = self.box(selector)
+        self.click_at(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2)
+
+    def click_at(self, x: float, y: float) -> None:
+        """Click a point of the window."""
         steps = [
             {"type": "pointerMove", "x": round(x), "y": round(y)},
             {"type": "pointerDown", "button": 0},

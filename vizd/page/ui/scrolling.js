@@ -84,8 +84,13 @@ export class Scrolling {
   restorePlace(box) {
     const { selection, isPhone } = this.page;
     const story = `${selection.incident}/${selection.hasIncidents}/${selection.span}`;
+    const isOtherStory = story !== this.#story;
     // Where the story moves with the page, the old place could hide what the user has just opened in it.
-    const hasOpenedStory = story !== this.#story && alwaysScrolls(isPhone);
+    const hasOpenedStory = isOtherStory && alwaysScrolls(isPhone);
+    // Back from the table of events, which has no box, restores an earlier story together with its place.
+    const isFromEvents = !this.#box;
+    // An incident or a comparison is also shown in the plots, which the old place could hide.
+    const needsPlots = isOtherStory && !selection.hasIncidents && !isFromEvents;
     const isOtherView = box !== this.#box;
     const clicked = this.#clicked;
     this.#clicked = undefined;
@@ -96,7 +101,7 @@ export class Scrolling {
     const place = this.#places.get(box);
     const hasStarted = place?.scrolls === false;
     if (hasStarted) keepSeenRows(box, place);
-    else if (isOtherView && place) returnTo(box, place, clicked);
+    else if (isOtherView && place && !needsPlots) returnTo(box, place, clicked);
     const isStartedByResize = hasStarted && place.windowSize !== this.#windowSize;
     if (isOtherView || isStartedByResize) revealFocus();
   }
