@@ -19,6 +19,7 @@ from tests.docs import DOCS
 from tests.support.processes import preloaded
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
+from tests.support.processes.vizctl import run_in_terminal
 from tests.support.sim.daemon import Simulation
 from tests.support.web.served_log import serve_log
 from vizd.client.timestamps import clock
@@ -30,6 +31,12 @@ INCIDENT_ID = r"node-suspected\.node-1\.\d+"
 def blocks(language: str) -> list[str]:
     """Return the code blocks of the page that are in a language."""
     return re.findall(rf"```{language}\n(.*?)\n```", PAGE, re.DOTALL)
+
+
+def line_starts(text: str) -> list[str]:
+    """Return the first two words of each line, without their digits. The rest depends on the timing of a run."""
+    lines = re.sub(r"\d+", "#", text).splitlines()
+    return [" ".join(line.split()[:2]) for line in lines]
 
 
 class Tutorial(SynchronousTestCase):
@@ -72,6 +79,17 @@ class Tutorial(SynchronousTestCase):
         _, stats = self.daemon.get("/api/stats")
         return int(stats["connected_clients"])
 
+    def has_recovered(self) -> bool:
+        _, answer = self.daemon.get("/api/incidents")
+        return answer["summary"]["title"] == "All 5 nodes are up, all 24 shards take writes."
+
+    def assert_same_order(self, sample: str, printed: str) -> None:
+        """Check that the lines of a sample are printed in its order. A busy machine can cause further lines."""
+        remaining = line_starts(printed)
+        for start in line_starts(sample):
+            self.assertIn(start, remaining, f"the line is missing or too early in:\n{printed}")
+            del remaining[: remaining.index(start) + 1]
+
     def test_a_reader_sees_the_crash_in_each_step(self) -> None:
         _install, twistd, simulate, incidents, findings, history, state, curl, export, watch, _ = blocks("sh")
         [shown] = blocks("text")
@@ -86,8 +104,11 @@ class Tutorial(SynchronousTestCase):
         assert watching.stdout is not None
         self.assertTrue(any(line.startswith("critical: Node 1 died.") for line in watching.stdout))
         self.daemon.wait_for("node-dead: closed")
+        self.daemon.wait_until(self.has_recovered)
 
-        listed = self.output_of(incidents)
+        _vizctl, *arguments = shlex.split(incidents)
+        listed = run_in_terminal(80, *arguments, VIZCTL_URL=self.variables()["VIZCTL_URL"], NO_COLOR="1")
+        self.assert_same_order(shown, listed)
         for text in ("Node 1 died.", "Node 1 disconnected.", "Swim confirmed node 1 as dead.", "Node 1 came back"):
             self.assertIn(text, shown)
             self.assertIn(text, listed)

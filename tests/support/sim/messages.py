@@ -23,12 +23,12 @@ class Messages:
     :ivar received: each message, with its time in milliseconds since the start.
     """
 
-    def __init__(self, folds: Folds, stored: bytes = b"") -> None:
+    def __init__(self, folds: Folds, stored: bytes = b"", settings: Settings | None = None) -> None:
         self.received: list[tuple[int, Message]] = []
         self._source = LogSource(folds, staleness=lambda: None, alarm=StaleAlarm("host"))
         self._receiver = _Receiver()
         self._schedule = Schedule(
-            Settings(), [self._receiver], stored, folds.incidents.changed_since(0) if stored else (), 0
+            settings or Settings(), [self._receiver], stored, folds.incidents.changed_since(0) if stored else (), 0
         )
         folds.incidents.listen(lambda incident, _: self._schedule.observe(incident))
 
