@@ -210,3 +210,39 @@ test("equal input and output are shown as output, and a maximum says if it leave
   assert.deepEqual(totalTexts([lane]), [["2 compactions", "9 kB out"]]);
   assert.equal(laneValue(lane), "2, max ≥ 500 ms");
 });
+
+/** The texts of a lane that has one span of 4 s that is done, and these without an end. */
+function textsWith(kind, unfinishedSpans, merged = []) {
+  const unfinished = unfinishedSpans.length + merged.reduce((count, group) => count + group.unfinished, 0);
+  const total = { ...LANE, kind, count: 1 + unfinished, unfinished, failed: 0, total_ms: 4_000, longest_ms: 4_000 };
+  const spans = [span(0, 4_000), ...unfinishedSpans].map((each) => ({ ...each, kind }));
+  const lanes = lanesOf({ totals: [total], spans, marks: [], merged }, 1);
+  return [laneValue(lanes[0]), totalTexts(lanes)[0][1]];
+}
+
+test("stalls without an end count until their last report, also on a node that has died", () => {
+  const stalls = [span(0, 70_000, { end: "running" }), span(0, 46_000, { end: "lost" })];
+  assert.deepEqual(textsWith("stall", stalls), ["3, max ≥ 1 min 10 s", "sum of durations ≥ 2 min"]);
+  assert.deepEqual(textsWith("stall", []), ["1, max 4.0 s", "sum of durations 4.0 s"]);
+});
+
+test("a flush or a compaction without an end counts only while it runs", () => {
+  for (const kind of ["flush", "compaction"]) {
+    assert.equal(textsWith(kind, [span(0, 55_000, { end: "running" })])[0], "2, max ≥ 55 s");
+    for (const end of ["failed", "restarted", "stopped", "lost"])
+      assert.equal(textsWith(kind, [span(0, 55_000, { end })])[0], "2, max ≥ 4.0 s");
+  }
+});
+
+test("of stalls that the daemon has merged, only the longest is known", () => {
+  const group = { ...LANE, kind: "stall", from_ms: 0, until_ms: 30_000, count: 5, unfinished: 5 };
+  const longest = span(0, 20_000, { kind: "stall", end: "running" });
+  assert.deepEqual(textsWith("stall", [], [{ ...group, longest }]), ["6, max ≥ 20 s", "sum of durations ≥ 24 s"]);
+});
+
+test("a stall that was reported once and may continue has no duration", () => {
+  const total = { ...LANE, kind: "stall", count: 1, unfinished: 1, total_ms: 0, longest_ms: 0 };
+  const spans = [span(500, 500, { kind: "stall", end: "running" })];
+  const lanes = lanesOf({ totals: [total], spans, marks: [], merged: [] }, 1);
+  assert.deepEqual([laneValue(lanes[0]), totalTexts(lanes)], ["1", [["1 write stall", "duration not known"]]]);
+});

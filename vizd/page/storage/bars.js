@@ -1,5 +1,5 @@
 /** Arranges an answer of `/api/storage` as lanes of bars, and merges the bars for which there is no room. Pure. */
-import { sortedBy } from "../data/lists.js";
+import { sortedBy, sum } from "../data/lists.js";
 
 /** The order of the lanes. A stall is below the work that it waits for. */
 const KINDS = ["flush", "compaction", "stall", "roll", "election"];
@@ -7,15 +7,31 @@ const KINDS = ["flush", "compaction", "stall", "roll", "election"];
 export const isMark = ({ kind }) => kind === "roll" || kind === "election";
 export const isUnfinished = (span) => !isMark(span) && span.end !== "done";
 
-/** The lanes of a node that have data: its items of `totals`, each with its `pieces`. */
+/**
+ * The lanes of a node that have data: its items of `totals`, each with its `pieces`. The daemon's `total_ms` and
+ * `longest_ms` have only the spans that have ended. Those of a lane also have what is known of the others.
+ */
 export function lanesOf({ totals, spans, marks, merged }, node) {
   const ofNode = totals.filter((total) => total.node === node);
   const byLevel = sortedBy(ofNode, (total) => total.level);
   return sortedBy(byLevel, (total) => KINDS.indexOf(total.kind)).map((total) => {
     const isInLane = (item) => item.node === node && item.kind === total.kind && (item.level ?? null) === total.level;
-    return { ...total, pieces: [...spans, ...marks, ...merged].filter(isInLane).map(pieceOf) };
+    const pieces = [...spans, ...marks, ...merged].filter(isInLane).map(pieceOf);
+    const lengthsSoFar = pieces.filter(hasLengthSoFar).map(lengthOf);
+    return {
+      ...total,
+      total_ms: total.total_ms + sum(lengthsSoFar),
+      longest_ms: Math.max(total.longest_ms, ...lengthsSoFar),
+      pieces,
+    };
   });
 }
+
+/**
+ * Whether a span without an end has lasted at least as long as its bar. That of a stall ends at its last report. A flush
+ * or a compaction that is not running may have ended at any time.
+ */
+const hasLengthSoFar = ({ span }) => (span.kind === "stall" ? isUnfinished(span) : span.end === "running");
 
 /** One shape for a span, a mark, and several that the daemon has merged. `span` is the longest of these. */
 function pieceOf(item) {

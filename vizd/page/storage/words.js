@@ -35,6 +35,8 @@ const capitalized = (text) => text[0].toUpperCase() + text.slice(1);
 const listed = (...parts) => parts.filter(Boolean).join(", ");
 const lines = (...sentences) => `${sentences.filter(Boolean).join(".\n")}.`;
 const lengthText = (ms) => (ms < 1_000 ? formatMs(ms) : formatExactDuration(ms));
+/** A maximum or a sum of durations. It is only a lower bound if some of its spans are `unfinished`. */
+const boundText = (ms, unfinished) => (unfinished ? `≥ ${lengthText(ms)}` : lengthText(ms));
 const withLevel = (noun, level) => capitalized(Number.isFinite(level) ? `${noun} L${level}` : noun);
 const bytesText = (bytes, word) => bytes > 0 && `${formatBytes(bytes)} ${word}`;
 /** NoriKV reports the output of a compaction as its input, too. */
@@ -44,7 +46,7 @@ export const counted = (count, kind) => `${formatCount(count)} ${NOUNS[kind][cou
 export const timesText = ({ from, to }) => `${formatClock(from)} to ${formatClock(to)}`;
 export const laneName = ({ kind, level }) => withLevel(NOUNS[kind][1], level);
 export const laneValue = ({ count, unfinished, longest_ms: ms }) =>
-  listed(formatCount(count), ms && `max ${unfinished ? "≥ " : ""}${lengthText(ms)}`);
+  listed(formatCount(count), ms && `max ${boundText(ms, unfinished)}`);
 
 /**
  * The name of a node above its lanes, and why they may be empty. `replicas` are those of the open shard at the shown
@@ -100,11 +102,17 @@ export function totalTexts(lanes) {
       inputText(total("in_bytes"), total("out_bytes")),
       bytesText(total("out_bytes"), "out"),
       extra && `write amplification ${(1 + extra).toFixed(1)}×`,
-      // Shards can stall at the same time, so the sum may be longer than the window.
-      kind === "stall" && `sum of durations ${lengthText(total("total_ms"))}`,
+      kind === "stall" && stallsText(total("total_ms"), total("unfinished")),
     );
     return [counted(total("count"), kind), rest];
   });
+}
+
+function stallsText(totalMs, unfinished) {
+  // A stall has no length until its second report.
+  if (unfinished && !totalMs) return "duration not known";
+  // Shards can stall at the same time, so the sum may be longer than the window.
+  return `sum of durations ${boundText(totalMs, unfinished)}`;
 }
 
 /** A column of `fsyncColumns`. `bounds` has the lower bound of each bucket. */
