@@ -51,7 +51,7 @@ class Handovers:
     def assign(self, handover: Handover, absences: Mapping[int, Absence]) -> None:
         """Add a handover to the absence of its former leader, or keep it for an absence that is noticed later."""
         absence = absences.get(handover.former)
-        if absence is not None and _explains_election(absence, handover.election.at_ms):
+        if absence is not None and _explains(absence, handover):
             absence.new_leaders[handover.shard] = handover.leader
             absence.elected = handover.election
         else:
@@ -70,12 +70,16 @@ class Handovers:
             self.waiting.popleft()
 
 
-def _explains_election(absence: Absence, elected_ms: int) -> bool:
-    """Return whether an election at this time has replaced the node because it was away."""
+def _explains(absence: Absence, handover: Handover) -> bool:
+    """Return whether an election has replaced the node because it was away."""
+    elected_ms = handover.election.at_ms
     first_kind = next(iter(absence.milestone_by_kind), None)
     delay_ms = _CLOSED_NOTICED_MS if first_kind in (CLOSED, LEFT) else NOTICED_MS
     if elected_ms < absence.since_ms - delay_ms:
         return False
     if absence.end is None:
         return True
+    if handover.shard in absence.new_leaders:
+        # The node has won this shard back since, so it was the new process that lost it.
+        return False
     return absence.is_restart and elected_ms <= absence.end.at_ms + _ELECTION_MS
