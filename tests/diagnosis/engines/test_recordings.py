@@ -118,6 +118,7 @@ class SpanTests(SynchronousTestCase):
         daemon = served("norikv/killed-twice")
         events = [event for batch in daemon.json("/api/history?types=raft")["batches"] for event in batch["events"]]
         elected = [(each["node"], each["event"]["data"]["shard"], each["event"]["data"]["term"]) for each in events]
+        self.assertTrue(elected)
         marks = daemon.json("/api/storage")["marks"]
         self.assertCountEqual([(mark["node"], mark["shard"], mark["term"]) for mark in marks], elected)
 
