@@ -1,4 +1,4 @@
-"""One use of each package that ``setup.cfg`` requires.
+"""One use of each package that ``setup.cfg`` requires, and a start in the background.
 
 ``.ci/run`` also runs these tests with the lowest versions that ``setup.cfg`` allows, and with the newest ones. They
 import no package of the extra ``test`` except hypothesis.
@@ -6,8 +6,10 @@ import no package of the extra ``test`` except hypothesis.
 
 import contextlib
 import io
+import os
 import signal
 import ssl
+import subprocess
 import sys
 from pathlib import Path
 from typing import Any
@@ -21,11 +23,25 @@ from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
 from tests.support.certificates import Authority
-from tests.support.processes.daemon import TWISTD, Daemon, hear, hear_events
+from tests.support.ports import reserved_port
+from tests.support.processes.daemon import RUN_TWISTD, TWISTD, Daemon, environment, hear, hear_events
+from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.web.secure_client import threaded_client_context
 from vizd.cli.main import main, vizctl
 from vizd.client.messages import Connected
 from vizd.client.tx.subscriber import TxSubscriber
+
+_PRINT_NEW_THREADS = """
+import os, threading
+initialize = threading.Thread.__init__
+
+def initialize_and_print(thread, *arguments, **named):
+    initialize(thread, *arguments, **named)
+    os.write(1, thread.name.encode())
+
+threading.Thread.__init__ = initialize_and_print
+"""
+"""After its fork, ``twistd`` has no standard output. So this prints only the threads that are created before it."""
 
 
 class SmokeTests(TestCase):
@@ -84,3 +100,33 @@ class SmokeTests(TestCase):
         with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as output:
             main()
         self.assertIn("--nonsense", output.getvalue())
+
+
+class BackgroundTests(TestCase):
+    """``twistd`` without ``-n``, which forks."""
+
+    def test_the_daemon_starts_and_stops_and_creates_no_thread_before_the_fork(self) -> None:
+        place = Path(self.mktemp()).absolute()
+        place.mkdir()
+        pid_file, log_file = place / "twistd.pid", place / "twistd.log"
+        port = reserved_port()
+        twistd = [sys.executable, "-c", _PRINT_NEW_THREADS + RUN_TWISTD]
+        command = [*twistd, "vizd", f"--port={port}", f"--grpc-port={reserved_port()}", "--data-dir=data"]
+        self.addCleanup(self.kill, pid_file)
+        started = subprocess.run(
+            command, cwd=place, env=environment(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False
+        )
+        self.assertEqual((started.returncode, started.stdout), (0, ""), started.stderr)
+
+        wait_until(lambda: "listening" in log_file.read_text())
+        answer = httpx.get(f"http://127.0.0.1:{port}/ready", timeout=TIMEOUT_S, trust_env=False)
+        self.assertEqual(answer.status_code, 200)
+
+        os.kill(int(pid_file.read_text()), signal.SIGTERM)
+        wait_until(lambda: not pid_file.exists())
+        wait_until(lambda: " stopped\n" in log_file.read_text())
+
+    def kill(self, pid_file: Path) -> None:
+        """Kill a daemon that has not stopped."""
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            os.kill(int(pid_file.read_text()), signal.SIGKILL)

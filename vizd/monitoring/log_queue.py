@@ -28,7 +28,7 @@ class LogQueue:
         self._write = write
         # Its lock is reentrant. That is needed, because a signal or a garbage collection can come at any time.
         self._changed = threading.Condition()
-        self._thread = threading.Thread(target=self._run, name="log output", daemon=True)
+        self._is_started = False
         self._events: list[LogEvent] = []
         self._dropped_count = 0
         self._jobs: set[Callable[[], None]] = set()
@@ -53,8 +53,11 @@ class LogQueue:
 
     def start(self) -> None:
         """Start to write, unless that has been done. The thread would not survive a later fork."""
-        if self._thread.ident is None:
-            self._thread.start()
+        with self._changed:
+            if not self._is_started:
+                # Python 3.13.0 can't start a thread whose object was created before a fork (CPython's gh-134381).
+                threading.Thread(target=self._run, name="log output", daemon=True).start()
+                self._is_started = True
 
     def flush(self, timeout_s: float) -> None:
         """Wait until all events are written, for at most this time."""
