@@ -25,6 +25,7 @@ from vizd.web import read_slots
 from vizd.web.admission import Refused
 from vizd.web.scheduling import SLICE_S
 from vizd.web.websocket import dashboard
+from vizd.web.websocket.protocol import HANDSHAKE_TIMEOUT_S
 
 
 class BeginTests(SynchronousTestCase):
@@ -423,6 +424,22 @@ class KeepAliveTests(SynchronousTestCase):
         self.assertEqual(self.peer.socket.close_codes, [])
         self.server.pass_time(2)
         self.assertEqual(self.peer.socket.close_codes, [4008])
+
+    def test_a_client_that_has_closed_is_aborted_when_it_reads_nothing_for_sixty_seconds(self) -> None:
+        self.server.pass_time(15)
+        self.peer.dashboard.on_close_sent()
+        for acknowledged_bytes in range(3):
+            self.server.pass_time(55)
+            self.peer.socket.taken = acknowledged_bytes
+        self.server.pass_time(61)
+        self.assertEqual(self.peer.socket.did, [])
+        self.server.pass_time(1)
+        self.assertEqual(self.peer.socket.did, ["abort"])
+
+    def test_a_stuck_client_has_time_to_answer_the_close_of_the_daemon(self) -> None:
+        self.peer.stall()
+        self.server.pass_time(61 + HANDSHAKE_TIMEOUT_S)
+        self.assertEqual(self.peer.socket.did, [(4008, "read nothing for 60 s")])
 
     def test_a_full_socket_is_not_pinged(self) -> None:
         self.peer.stall()

@@ -10,6 +10,7 @@ import msgpack
 from twisted.internet import reactor
 from twisted.internet.defer import Deferred
 from twisted.internet.task import deferLater
+from twisted.internet.tcp import Server
 from twisted.internet.threads import blockingCallFromThread, deferToThread
 from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.frames import Frame, Opcode
@@ -18,7 +19,7 @@ from websockets.sync.client import ClientConnection, connect
 from tests.support.events.decoded import fsyncs
 from tests.support.processes.daemon import TIMEOUT_S, hear, send_bytes
 from tests.support.web.port_case import UPGRADE, PortCase, Secured, read_frame
-from vizd.web.websocket import protocol
+from vizd.web.websocket import dashboard, protocol
 from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES, SUBPROTOCOL
 
 
@@ -419,6 +420,71 @@ class DeafTests(PortCase):
         self.assertEqual(dict(self.clients.closes), {4008: 1})
 
 
+class ClosingClientTests(PortCase):
+    """A client that stops reading, and sends a close frame while some bytes wait in Twisted's buffer."""
+
+    async def stall_and_close(self) -> tuple[Any, int]:
+        """Return the file from which the client reads, and the number of events that it was sent."""
+
+        def open_stream() -> Any:
+            raw = self.dial(receive_buffer_bytes=4_096)
+            raw.sendall(UPGRADE % self.port)
+            received = raw.makefile("rb")
+            skip_head(received)
+            read_frame(received)
+            return raw, received
+
+        raw, received = await deferToThread(open_stream)
+        self.addCleanup(raw.close)
+        self.addCleanup(received.close)
+        [connection] = [each for each in reactor.getReaders() if isinstance(each, Server)]
+        appended = 0
+        # The kernel can take a little more after its first refusal. With 64 KiB, the daemon would stop reading.
+        while _buffered_bytes(connection) < 32 << 10:
+            self._append(appended, 50)
+            appended += 50
+            for _ in range(2):
+                await deferLater(reactor, 0)
+        raw.sendall(Frame(Opcode.CLOSE, (1000).to_bytes(2, "big")).serialize(mask=True))
+        [client] = self.clients._clients
+        while client._stage is not dashboard._Stage.CLOSING:
+            await deferLater(reactor, 0)
+        return received, self.clients.total_traffic().events
+
+    async def pass_time(self, seconds: int) -> None:
+        """Advance the clock, and let the daemon check its clients after each second."""
+        for _ in range(seconds):
+            self.clock.advance(1)
+            self.clients._check_liveness()
+            await deferLater(reactor, 0)
+
+    async def test_it_is_aborted_after_sixty_seconds_without_progress(self) -> None:
+        await self.stall_and_close()
+        await self.pass_time(59)
+        self.assertEqual(len(self.clients), 1)
+        # A late acknowledgement of the client's kernel starts the timeout again.
+        for _ in range(200):
+            if len(self.clients):
+                await self.pass_time(1)
+        self.assertEqual(dict(self.clients.closes), {1000: 1})
+
+    async def test_if_it_reads_in_time_it_receives_all_events_and_the_reply(self) -> None:
+        received, sent_count = await self.stall_and_close()
+        await self.pass_time(59)
+
+        def read_until_close() -> list[int]:
+            numbers: list[int] = []
+            while (frame := read_frame(received))[0] != Opcode.CLOSE:
+                numbers += [event["event"]["data"]["kind"]["ms"] for event in json.loads(frame[1])["data"]["events"]]
+            return numbers
+
+        self.assertEqual(await deferToThread(read_until_close), list(range(sent_count)))
+
+
+def _buffered_bytes(connection: Any) -> int:
+    return len(connection.dataBuffer) - connection.offset + connection._tempDataLen
+
+
 class TlsStreamTests(Secured, StreamTests):
     """The same tests with TLS."""
 
@@ -451,4 +517,8 @@ class TlsFlowTests(Secured, FlowTests):
 
 
 class TlsDeafTests(Secured, DeafTests):
+    """The same tests with TLS."""
+
+
+class TlsClosingClientTests(Secured, ClosingClientTests):
     """The same tests with TLS."""

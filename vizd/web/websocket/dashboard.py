@@ -409,16 +409,24 @@ class Dashboard:
 
     def check_liveness(self, now_s: float) -> None:
         liveness = self._liveness
-        # Nothing is read while the socket is full, so a pong could not arrive.
-        if self._is_full:
-            liveness.record_acknowledged(self._socket.acknowledged_bytes(), now_s)
-            if liveness.is_stuck(now_s):
+        if self._stage is _Stage.CLOSING:
+            # Autobahn has a timeout only if the daemon has closed first. Otherwise it waits until all data is sent.
+            if self._is_stuck(now_s):
+                self._abort_reason = f"read nothing for {INACTIVITY_TIMEOUT_S:g} s during the close"
+                self._socket.abort()
+        elif self._is_full:
+            # Nothing is read while the socket is full, so a pong could not arrive.
+            if self._is_stuck(now_s):
                 self._close(TOO_SLOW, f"read nothing for {INACTIVITY_TIMEOUT_S:g} s")
         elif liveness.is_silent(now_s):
             self._close(TOO_SLOW, f"sent nothing for {INACTIVITY_TIMEOUT_S:g} s, not even a pong")
-        elif liveness.is_ping_due(now_s) and self._stage is not _Stage.CLOSING:
+        elif liveness.is_ping_due(now_s):
             liveness.record_ping(now_s)
             self._socket.ping()
+
+    def _is_stuck(self, now_s: float) -> bool:
+        self._liveness.record_acknowledged(self._socket.acknowledged_bytes(), now_s)
+        return self._liveness.is_stuck(now_s)
 
     def drain_and_close(self) -> Deferred[None]:
         # A client that still waits for the log has received nothing, so it can resume elsewhere with its position.
@@ -442,6 +450,9 @@ class Dashboard:
 
     def _stop_sending(self) -> None:
         """Cancel all that could send a frame."""
+        if self._stage is not _Stage.CLOSING:
+            # The close has its own timeout, also if the client was already stuck.
+            self._liveness.record_progress(self._parts.monotonic())
         self._stage = _Stage.CLOSING
         self._cancel_timer()
         self._cancel_start_wait()

@@ -1,7 +1,7 @@
 """Decides when a WebSocket client is pinged, and when it counts as dead.
 
 A client normally shows that it is alive by sending something, at least a pong. But while its socket is full, nothing is
-read from it. Then it has to take data from the socket instead.
+read from it, and after a close frame it gets no pings. Then it has to take data from the socket instead.
 """
 
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
@@ -26,7 +26,7 @@ class Liveness:
         self._last_received_s = now_s
 
     def record_progress(self, now_s: float) -> None:
-        """Record that the socket has become full, or has drained. Both timeouts start again."""
+        """Start both timeouts again, because the socket has become full or has drained, or a close has begun."""
         self._last_progress_s = now_s
 
     def record_acknowledged(self, total_bytes: int | None, now_s: float) -> None:
@@ -48,5 +48,5 @@ class Liveness:
         return now_s - max(self._last_received_s, self._last_progress_s) > INACTIVITY_TIMEOUT_S
 
     def is_stuck(self, now_s: float) -> bool:
-        """Return whether the client has taken nothing from its full socket for too long."""
+        """Return whether the client has taken nothing from its socket for too long."""
         return now_s - self._last_progress_s > INACTIVITY_TIMEOUT_S
