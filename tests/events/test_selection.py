@@ -16,6 +16,9 @@ class KindSelectionTests(SynchronousTestCase):
             ("Wal.L0Stall", "Lsm.L0Stall"),
             ("lsm.l0_stall", "Lsm.L0Stall"),
             ("Waal", "Wal"),
+            ("election", "Raft.LeaderElected"),
+            ("dead", "Swim.Confirm"),
+            ("-votes", "-Raft.VoteReq,-Raft.VoteGranted"),
         ):
             error = self.assertRaises(ValueError, KindSelection.parse, [wrong])
             self.assertIn(f"use {right} if you mean that", str(error))

@@ -7,10 +7,10 @@ rules are in ``docs/reference/websocket.md``, "Filters".
 import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
-from difflib import get_close_matches
 
 from vizd.events.catalogue import KINDS, TYPES, TYPES_BY_NAME
 from vizd.events.facet import ALL_KINDS, mask_of_kinds
+from vizd.events.kind_hints import meant_names
 
 __all__ = [
     "ID_EXCLUSION",
@@ -45,12 +45,6 @@ _MASKS_BY_NAME = {str(kind).lower(): mask_of_kinds([kind]) for kind in KINDS} | 
     name: mask_of_kinds(event_type.kinds) for name, event_type in TYPES_BY_NAME.items()
 }
 """The kinds that each name stands for. The names are in lower case."""
-_SUGGESTIONS = (
-    {kind.name.lower(): str(kind) for kind in KINDS if kind.name}
-    | {str(kind).lower(): str(kind) for kind in KINDS}
-    | {name: event_type.name for name, event_type in TYPES_BY_NAME.items()}
-)
-"""The right name for each spelling that an unknown name is compared with, such as a kind without its type."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,9 +110,9 @@ def _unknown_name_text(item: str) -> str:
     sign = "" if name == quoted else KIND_EXCLUSION
     types = ", ".join(event_type.name for event_type in TYPES)
     problem = f"{quoted!r} is not an event type or kind"
-    matches = get_close_matches(name.lower(), _SUGGESTIONS, n=1)
-    if matches:
-        return f"{problem}: use {sign}{_SUGGESTIONS[matches[0]]} if you mean that; the types are {types}"
+    hint = ",".join(sign + meant for meant in meant_names(name))
+    if hint:
+        return f"{problem}: use {hint} if you mean that; the types are {types}"
     return f"{problem}: use {types}, or a kind such as Lsm.L0Stall"
 
 
