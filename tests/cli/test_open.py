@@ -61,6 +61,12 @@ class OpenTests(VizctlCase):
         self.assertEqual((process.returncode, len(messages)), (0, 2), messages)
         self.assertRegex(messages[1], r"^4 events and 1 incident from 20.*Z; Ctrl-C ends$")
 
+    def test_top_says_that_it_shows_a_file(self) -> None:
+        self.publish()
+        process = self.shell('exec "$V" open - < <("$V" export -)', BROWSER="true")
+        url = process.stdout.readline().strip()
+        self.assertRegex(self.vizctl("--url", url, "top").stdout, r"(?m)^file  \d\d:\d\d:\d\dZ  http://")
+
     def test_a_file_is_exported_to_a_pipe_and_replayed_from_it(self) -> None:
         self.publish()
         replay = f"replay /dev/stdin --grpc 127.0.0.1:{self.daemon.grpc_port} --force --speed max"

@@ -43,6 +43,7 @@ class Model:
     :ivar rates: the numbers of events in the last seconds.
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why the live stream is not connected; ``None`` if it is, or if no stream is used.
+    :ivar is_file: whether the server shows an incident file, as ``vizctl open`` does.
     :ivar request_errors: why the last request of a kind has failed, by the name of its method in ``Top``.
     :ivar knows_forgotten_nodes: false if nodes may have been forgotten unnoticed, until ``update_forgotten_nodes``.
     :ivar gap_count: the number of gaps in the stream.
@@ -62,6 +63,7 @@ class Model:
         self.rates = EventRates()
         self.has_statuses = True
         self.connection_error: str | None = "connecting" if has_stream else None
+        self.is_file = False
         self.request_errors: dict[str, str] = {}
         self.knows_forgotten_nodes = False
         self._forgotten_ms: dict[int, int] = {}
@@ -78,8 +80,9 @@ class Model:
     def process_message(self, message: Message, now_ms: int) -> None:
         """Process a message of the live stream, which has arrived at ``now_ms`` by the daemon's clock."""
         match message:
-            case Connected():
+            case Connected(file=file):
                 self.connection_error = None
+                self.is_file = file is not None
                 # The daemon sends the open findings again.
                 self.findings.clear()
                 # This may be another daemon, which numbers its changes differently.

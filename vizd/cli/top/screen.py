@@ -39,7 +39,7 @@ class View(NamedTuple):
 
     :ivar url: the daemon's URL.
     :ivar scroll: the number of nodes to skip.
-    :ivar is_paused: whether the line about the connection says ``paused`` instead of ``live``.
+    :ivar is_paused: whether the line about the connection says ``paused`` instead of ``live`` or ``file``.
     :ivar has_unicode: whether characters other than ASCII can be used.
     :ivar is_live: whether the screen is redrawn, and not printed. Its last line then lists the keys.
     """

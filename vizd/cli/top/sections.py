@@ -67,7 +67,8 @@ def connection_line(model: Model, now_ms: int, url: str, is_paused: bool) -> Tex
         return Text(escape_unprintable(f"not live: everything below is as of {as_of}Z  {url}"), STYLES["unknown"])
     if model.request_error is not None:
         return Text(escape_unprintable(f"partly outdated: {model.request_error}"), STYLES["unknown"])
-    mode = "paused" if is_paused else "live"
+    source = "file" if model.is_file else "live"
+    mode = "paused" if is_paused else source
     parts = [mode, time_text(now_ms)[TIME_OF_DAY] + "Z"]
     if model.gap_count:
         parts.append(f"{model.gap_count} gaps")
