@@ -2,6 +2,7 @@
 
 import atexit
 import os
+import re
 import sys
 import traceback
 from collections.abc import Callable, Sequence
@@ -22,6 +23,7 @@ from vizd.access.reloader import Reloader
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, Option
 from vizd.config.start_checks import directory_warnings, start_problem
+from vizd.config.unknown_options import unknown_option_hint
 from vizd.daemon.garbage_collection import GarbageCollection
 from vizd.daemon.process_end import STOP_LIMIT_S, exit_after
 from vizd.daemon.reactor_clock import install_reactor_clock
@@ -41,6 +43,8 @@ __all__ = ["Options", "makeService"]
 _logger = Logger("vizd.twistd_command")
 
 _VARIABLES = [option.variable for option in OPTIONS]
+_UNKNOWN_OPTION = re.compile(r"option --?(?P<name>\S+) not recognized")
+"""The error of ``getopt``. Twisted passes on only its text."""
 _LAST_LINES_S = 0.5
 """The end of ``STOP_LIMIT_S`` is kept for writing the last log lines, and for the exit."""
 _NORMAL_EXIT_S = 3.0
@@ -96,7 +100,17 @@ class Options(UsageOptions):
         try:
             super().parseOptions(options)
         except UsageError as error:
-            raise SystemExit(f"vizd: {error}") from None
+            raise SystemExit(f"vizd: {self._explain(error)}") from None
+
+    def _explain(self, error: UsageError) -> str:
+        """Return the text of an error, with a hint if it is about an unknown option."""
+        unknown = _UNKNOWN_OPTION.fullmatch(str(error))
+        if unknown is None:
+            return str(error)
+        own_names = [name.removesuffix("=") for name in self.longOpt]
+        # Twisted's other runner, ``twist``, has other options.
+        twistd = self.parent if self.parent is not None and "nodaemon" in self.parent else None
+        return f"{error}: {unknown_option_hint(unknown['name'], sorted(own_names), twistd)}"
 
     def parseArgs(self, *arguments: str) -> None:
         """Refuse all positional arguments."""

@@ -1,4 +1,4 @@
-"""Hints for a name that a user has got wrong: a parameter of a URL, a key of a message, or an option of ``vizctl``."""
+"""Hints for a name that a user has got wrong: a parameter of a URL, a key of a message, or an option of a command."""
 
 from collections.abc import Collection
 from difflib import get_close_matches
