@@ -6,7 +6,7 @@ are stored, acknowledged and sent to the dashboards.
 
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
@@ -44,6 +44,7 @@ from vizd.monitoring.log_time import LogTimeCheck
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.staleness import StalenessMonitor
+from vizd.util.reactor_interfaces import IDaemonReactor
 from vizd.util.suspend import suspended_ms
 from vizd.web.admission import Admission
 from vizd.web.http_channel import SPARE_CONNECTIONS
@@ -106,7 +107,7 @@ class Vizd(MultiService):
     def __init__(
         self,
         config: Config,
-        reactor: Any,
+        reactor: IDaemonReactor,
         monotonic: Callable[[], float] = time.monotonic,
         wall_ms: Callable[[], int] = _wall_ms,
         shared: "SharedLog | None" = None,

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import import_module
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from twisted.application.service import IService, MultiService, Service
 from twisted.internet.defer import Deferred, maybeDeferred
@@ -32,6 +32,7 @@ from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import LogOutput
 from vizd.util.debug_lines import drop_debug_lines
 from vizd.util.private_names import require_server_names
+from vizd.util.reactor_interfaces import IDaemonReactor
 
 # Only ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
 if TYPE_CHECKING:
@@ -159,7 +160,7 @@ def _report_check_and_exit(config: Config) -> NoReturn:
     raise SystemExit(0)
 
 
-def makeService(options: Options, reactor: Any = None) -> IService:
+def makeService(options: Options, reactor: IDaemonReactor | None = None) -> IService:
     """Return the daemon as a service for ``twistd``.
 
     ``twistd`` drops its privileges after this call. So all modules that the daemon uses are imported here, and its
@@ -174,7 +175,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     config = options.config
     _import_used_modules(config)
     if reactor is None:
-        reactor = running_reactor
+        reactor = cast(IDaemonReactor, running_reactor)
         install_reactor_clock(reactor)
     root = _Root(options, reactor)
     sys.excepthook = partial(_print_error_and_exit, options=options, flush_log=root.flush_log)
@@ -234,7 +235,9 @@ def _has_pid_file_option(arguments: Sequence[str]) -> bool:
     return any(argument.startswith("--pi") for argument in arguments)
 
 
-def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials", signals: Signals) -> "Vizd":
+def _create_with_own_log(
+    config: Config, reactor: IDaemonReactor, credentials: "Credentials", signals: Signals
+) -> "Vizd":
     """Create a daemon with its own log. To read or repair a large one can take minutes."""
     from vizd.service import Vizd, create_incident_dir
 
@@ -247,7 +250,7 @@ def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials
     return daemon
 
 
-def _create_with_shared_log(config: Config, reactor: Any, credentials: "Credentials") -> Service:
+def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials: "Credentials") -> Service:
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
     from vizd.diagnosis.notify.stores import Memory
@@ -300,7 +303,7 @@ def _exit_with_error(error: BaseException) -> None:
 class _Root(MultiService):
     """The root of the services. It has what belongs to the process: log output, signals, and the limit of a stop."""
 
-    def __init__(self, options: Options, reactor: Any) -> None:
+    def __init__(self, options: Options, reactor: IDaemonReactor) -> None:
         super().__init__()
         self._options = options
         self._reactor = reactor

@@ -8,7 +8,6 @@ import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 from io import BytesIO
-from typing import Any
 
 from vizd.config.options import Config
 from vizd.daemon.opened_file import open_file
@@ -23,6 +22,7 @@ from vizd.diagnosis.archive.store import IncidentStore
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.folds import Folds
 from vizd.incident_file.window_starts import read_window_starts
+from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.suspend import suspended_ms
 from vizd.util.time_units import DAY_MS
 from vizd.web.file_export import NoWindows, write_file
@@ -95,7 +95,7 @@ def create_archive(
     )
 
 
-def create_opened_files(archive: Archive, parts: DaemonParts, reactor: Any) -> OpenedFiles:
+def create_opened_files(archive: Archive, parts: DaemonParts, reactor: IThreadedReactor) -> OpenedFiles:
     """Return the service that loads the files of the archive for requests, with the access rules of the daemon."""
     load = partial(open_file, admission=parts.admission, reactor=reactor, wait=parts.read_scheduler.schedule_read)
     return OpenedFiles(archive, load, reactor)

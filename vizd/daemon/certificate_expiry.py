@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
-from typing import Any
 
 from twisted.application.internet import TimerService
+from twisted.internet.interfaces import IReactorTime
 from twisted.logger import Logger
 
 from vizd.access.renewable import Renewable
@@ -23,7 +23,7 @@ class ExpiryWarnings(TimerService):
 
     name = "certificate expiry"
 
-    def __init__(self, certificates: Sequence[Renewable], reactor: Any, wall_ms: Callable[[], int]) -> None:
+    def __init__(self, certificates: Sequence[Renewable], reactor: IReactorTime, wall_ms: Callable[[], int]) -> None:
         """:param wall_ms: the wall clock, in milliseconds since the Unix epoch."""
         super().__init__(CHECK_S, self._check)
         self.clock = reactor

@@ -3,12 +3,13 @@
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
+from vizd.util.reactor_interfaces import IDaemonReactor
 
 if TYPE_CHECKING:
     from vizd.daemon.shared_log import SharedLog
@@ -28,7 +29,7 @@ class Context:
 
     config: Config
     credentials: Credentials
-    reactor: Any
+    reactor: IDaemonReactor
     monotonic: Callable[[], float]
     wall_ms: Callable[[], int]
     shared: "SharedLog | None"

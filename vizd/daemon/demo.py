@@ -3,8 +3,8 @@
 import logging
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any
 
+from twisted.internet.interfaces import IReactorThreads
 from twisted.internet.threads import deferToThreadPool
 from twisted.logger import Logger, LogLevel
 
@@ -45,7 +45,7 @@ class Demo:
     has_ended = False
     """Unlike a recording, a simulation has no end."""
 
-    def __init__(self, reactor: Any, access: PublisherAccess) -> None:
+    def __init__(self, reactor: IReactorThreads, access: PublisherAccess) -> None:
         self._reactor = reactor
         self._access = access
         self._runner: SimulationRunner | None = None
@@ -80,7 +80,7 @@ class Demo:
 class DemoFile:
     """Replays an incident file once, at its original speed and with its times moved to now."""
 
-    def __init__(self, reactor: Any, access: PublisherAccess, path: Path, totals: Totals) -> None:
+    def __init__(self, reactor: IReactorThreads, access: PublisherAccess, path: Path, totals: Totals) -> None:
         """:param totals: counts the events that this daemon receives."""
         self._reactor = reactor
         self._access = access

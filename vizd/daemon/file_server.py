@@ -3,7 +3,7 @@
 import importlib
 import sys
 from collections.abc import Callable
-from typing import Any
+from typing import cast
 
 from twisted.logger import (
     FilteringLogObserver,
@@ -16,6 +16,7 @@ from twisted.logger import (
 from vizd.daemon.loaded_file import LoadedFile
 from vizd.daemon.opened_file import OpenedFile
 from vizd.daemon.reactor_clock import install_reactor_clock
+from vizd.util.reactor_interfaces import IDaemonReactor
 from vizd.web.admission import Admission
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
@@ -32,9 +33,8 @@ def run_server(loaded: LoadedFile, port: int, announce: Callable[[str], None]) -
     :param announce: is called with the URL when requests are answered.
     :raises OSError: the port cannot be opened.
     """
-    # Importing the reactor installs it, so this must not happen when the module is imported. To mypy, an import
-    # statement would give a module without the reactor's methods.
-    reactor: Any = importlib.import_module("twisted.internet.reactor")
+    # Importing the reactor installs it, so this must not happen when the module is imported.
+    reactor = cast(IDaemonReactor, importlib.import_module("twisted.internet.reactor"))
     install_reactor_clock(reactor)
     errors = FilteringLogObserver(textFileLogObserver(sys.stderr), [LogLevelFilterPredicate(LogLevel.warn)])
     globalLogBeginner.beginLoggingTo([errors], redirectStandardIO=False)

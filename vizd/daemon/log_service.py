@@ -7,7 +7,7 @@ After a restart they are restored from the newest keyframe, and then process the
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, ensureDeferred
@@ -20,6 +20,7 @@ from vizd.eventlog.window import WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.state.stored_publishers import StoredPublisher, StoredPublishers
+from vizd.util.reactor_interfaces import IThreadedReactor
 
 if TYPE_CHECKING:
     from vizd.eventlog.disk.log import DiskLog
@@ -39,13 +40,16 @@ def create_folds(config: Config) -> Folds:
 
 
 def open_log(
-    config: Config, folds: Folds, registry: Registry, reactor: Any, monotonic: Callable[[], float] = time.monotonic
+    config: Config,
+    folds: Folds,
+    registry: Registry,
+    reactor: IThreadedReactor,
+    monotonic: Callable[[], float] = time.monotonic,
 ) -> ILog:
     """Return a new log in memory, or with ``--data-dir`` the log on disk.
 
     :param folds: new folds. They are given what the log on disk contains.
     :param registry: a new registry. It is given the publishers of that log, so that their nodes can continue.
-    :param reactor: provides IReactorFromThreads and IReactorTime.
     :param monotonic: a monotonic clock, in seconds.
     :raises UnusableDirectory: the directory can't be used.
     """

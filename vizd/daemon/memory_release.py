@@ -8,10 +8,9 @@ is asked with ``malloc_trim`` to return it.
 """
 
 from collections.abc import Callable
-from typing import Any
 
 from twisted.application.service import Service
-from twisted.internet.interfaces import IDelayedCall
+from twisted.internet.interfaces import IDelayedCall, IReactorTime
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
@@ -42,11 +41,8 @@ class MemoryRelease(Service):
 
     name = "memory release"
 
-    def __init__(self, log: ILog, reactor: Any, malloc_trim: Callable[[int], object] | None) -> None:
-        """
-        :param reactor: provides IReactorTime.
-        :param malloc_trim: ``None`` if the C library has none.
-        """
+    def __init__(self, log: ILog, reactor: IReactorTime, malloc_trim: Callable[[int], object] | None) -> None:
+        """:param malloc_trim: ``None`` if the C library has none."""
         self._event_log = log
         self._reactor = reactor
         self._malloc_trim = malloc_trim

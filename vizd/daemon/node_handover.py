@@ -6,11 +6,12 @@ that they have disconnected.
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any, NoReturn
+from typing import NoReturn
 
 from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.defer import TimeoutError as DeferredTimeout
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 from twisted.python.failure import Failure
@@ -38,11 +39,10 @@ ADOPTION_INTERVAL_S = 1.0
 class NodeHandover:
     """Claims nodes for this daemon. It is the ``INodeOwnership`` of the gRPC port."""
 
-    def __init__(self, log: RedisLog, publishers: StoredPublishers, tick: Callable[[], None], reactor: Any) -> None:
-        """
-        :param tick: appends the received events to the log.
-        :param reactor: provides IReactorTime.
-        """
+    def __init__(
+        self, log: RedisLog, publishers: StoredPublishers, tick: Callable[[], None], reactor: IReactorTime
+    ) -> None:
+        """:param tick: appends the received events to the log."""
         self._log = log
         self._publishers = publishers
         self._tick = tick
@@ -97,11 +97,10 @@ class NodeAdoption(Service):
 
     name = "adoption"
 
-    def __init__(self, log: RedisLog, publishers: StoredPublishers, wall_ms: Callable[[], int], reactor: Any) -> None:
-        """
-        :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
-        :param reactor: provides IReactorTime.
-        """
+    def __init__(
+        self, log: RedisLog, publishers: StoredPublishers, wall_ms: Callable[[], int], reactor: IReactorTime
+    ) -> None:
+        """:param wall_ms: a wall clock, in milliseconds since the Unix epoch."""
         self._shared_log = log
         self._publishers = publishers
         self._wall_ms = wall_ms

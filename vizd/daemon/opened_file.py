@@ -27,6 +27,7 @@ from vizd.monitoring.health import StatsSource
 from vizd.monitoring.metrics import Exposition
 from vizd.monitoring.tally import Tally
 from vizd.schema.daemon_stats import STATS, read_fields
+from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.web.admission import Admission
 from vizd.web.routes import create_root
 from vizd.web.stream_parts import create_stream_parts
@@ -44,7 +45,7 @@ _SLICE_S = 0.002
 async def open_file(
     file: BinaryIO,
     admission: Admission,
-    reactor: Any,
+    reactor: IThreadedReactor,
     wait: Callable[[], Awaitable[object]],
     max_bytes: int = MAX_FILE_BYTES,
 ) -> "OpenedFile":
@@ -74,7 +75,7 @@ class OpenedFile(MultiService):
     :ivar root: the page and all endpoints.
     """
 
-    def __init__(self, loaded: LoadedFile, admission: Admission, reactor: Any) -> None:
+    def __init__(self, loaded: LoadedFile, admission: Admission, reactor: IThreadedReactor) -> None:
         super().__init__()
         self.loaded = loaded
         folds = loaded.folds

@@ -4,10 +4,8 @@ The nodes of a daemon that was killed count as connected until another daemon ad
 node that connected in this time would stay mixed with a simulation that has ended. It buffers its events meanwhile.
 """
 
-from typing import Any
-
 from twisted.internet.defer import Deferred
-from twisted.internet.interfaces import IDelayedCall
+from twisted.internet.interfaces import IDelayedCall, IReactorTime
 
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S
@@ -24,8 +22,7 @@ MAX_WAIT_S = 2 * SILENT_AFTER_S
 class OrphanedSimulation:
     """The real nodes that wait. Each has made a gRPC call in the last ``MAX_WAIT_S``, which limits their number."""
 
-    def __init__(self, log: RedisLog, publishers: StoredPublishers, reactor: Any) -> None:
-        """:param reactor: provides IReactorTime."""
+    def __init__(self, log: RedisLog, publishers: StoredPublishers, reactor: IReactorTime) -> None:
         self._log = log
         self._publishers = publishers
         self._reactor = reactor

@@ -7,8 +7,8 @@ were set back by an hour.
 
 import time
 from collections.abc import Callable
-from typing import Any
 
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import LoopingCall
 
 from vizd.util.listening_time import ListeningTime
@@ -21,7 +21,7 @@ MAX_STEP_S = 2.0
 """At most this much of a pause counts. It is less than half of the shortest timeout for a peer."""
 
 
-def install_reactor_clock(reactor: Any, monotonic: Callable[[], float] = time.monotonic) -> None:
+def install_reactor_clock(reactor: IReactorTime, monotonic: Callable[[], float] = time.monotonic) -> None:
     """Replace ``reactor.seconds``. Only the reactor's thread may call that afterwards.
 
     :param monotonic: a monotonic clock, in seconds.
@@ -34,7 +34,7 @@ def install_reactor_clock(reactor: Any, monotonic: Callable[[], float] = time.mo
         running_time.count_until(monotonic())
         return start_s + running_time.seconds
 
-    reactor.seconds = seconds
+    reactor.seconds = seconds  # type: ignore[method-assign]
     # Without this timer, an idle reactor would look like a paused one.
     reading = LoopingCall(seconds)
     reading.clock = reactor

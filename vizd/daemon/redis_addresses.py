@@ -7,6 +7,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from twisted.internet.defer import ensureDeferred
+from twisted.internet.interfaces import IReactorFromThreads
 
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.scripts import WATCHED_ADDRESSES
@@ -27,7 +28,7 @@ class RedisAddresses:
     names. Only operators can add names, so the hash stays small.
     """
 
-    def __init__(self, connection: Callable[[], RedisConnection], reactor: Any) -> None:
+    def __init__(self, connection: Callable[[], RedisConnection], reactor: IReactorFromThreads) -> None:
         """:param connection: returns the connection of the log, and raises ``RedisError`` while there is none."""
         self._connection = connection
         self._reactor = reactor

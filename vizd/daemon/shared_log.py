@@ -29,6 +29,7 @@ from vizd.eventlog.redis.reader import LogReplaced
 from vizd.eventlog.redis.reconnecting import RETRY_S
 from vizd.eventlog.redis.startup import StartingPoint, find_starting_point
 from vizd.folds import Folds
+from vizd.util.reactor_interfaces import INetworkReactor
 
 __all__ = ["SharedLog", "SharedLogDaemon", "open_shared_log"]
 
@@ -50,7 +51,7 @@ class SharedLog:
 
 async def open_shared_log(
     config: Config,
-    reactor: Any,
+    reactor: INetworkReactor,
     monotonic: Callable[[], float] = time.monotonic,
     connector: Connector | None = None,
 ) -> SharedLog:
@@ -106,7 +107,7 @@ async def _read_and_start(log: RedisLog, where: str) -> None:
     )
 
 
-async def _read_starting_point(connector: Connector, max_bytes: int, reactor: Any) -> StartingPoint:
+async def _read_starting_point(connector: Connector, max_bytes: int, reactor: INetworkReactor) -> StartingPoint:
     """Return the point at which to start reading. Waits while Redis contains something that cannot be read.
 
     :raises RedisError: Redis can't be reached, does not answer, or refuses a command.
@@ -129,7 +130,11 @@ async def _read_starting_point(connector: Connector, max_bytes: int, reactor: An
 
 
 def _create_shared_log(
-    config: Config, connector: Connector, starting_point: StartingPoint, reactor: Any, monotonic: Callable[[], float]
+    config: Config,
+    connector: Connector,
+    starting_point: StartingPoint,
+    reactor: INetworkReactor,
+    monotonic: Callable[[], float],
 ) -> SharedLog:
     folds = create_folds(config)
 
@@ -171,7 +176,7 @@ class SharedLogDaemon(MultiService):
     def __init__(
         self,
         config: Config,
-        reactor: Any,
+        reactor: INetworkReactor,
         connector: Connector,
         supervisor: SupervisorNotifier,
         create_daemon: Callable[[Config, SharedLog], Any],

@@ -10,7 +10,10 @@ import threading
 import time
 from collections.abc import Callable
 from types import FrameType
-from typing import Any
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from vizd.util.reactor_interfaces import IDaemonReactor
 
 __all__ = ["Signals", "handle_signals_during_start"]
 
@@ -38,7 +41,7 @@ class Signals:
     thread also reads the signals, from the descriptor to which Python writes their numbers at once.
     """
 
-    def __init__(self, reactor: Any, on_stop: Callable[[], object]) -> None:
+    def __init__(self, reactor: "IDaemonReactor", on_stop: Callable[[], object]) -> None:
         """Create it before the log output installs its handlers.
 
         :param on_stop: is called once, in any thread, when a signal starts the drain.

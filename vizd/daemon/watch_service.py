@@ -2,10 +2,10 @@
 
 import logging
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, succeed
+from twisted.internet.interfaces import IReactorFromThreads
 
 from vizd.access.tokens import TokenFile
 from vizd.daemon.context import Context
@@ -41,7 +41,7 @@ class WatchService(Service):
         addresses: Sequence[NodeAddress],
         target: Callable[[], str],
         tokens: TokenFile | None,
-        reactor: Any,
+        reactor: IReactorFromThreads,
         last_addresses: LastAddresses | None,
     ) -> None:
         """

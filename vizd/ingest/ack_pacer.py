@@ -1,9 +1,8 @@
 """Decides when the events of stored windows are acked, in the reactor's thread."""
 
 from collections.abc import Callable, Sequence
-from typing import Any
 
-from twisted.internet.interfaces import IDelayedCall
+from twisted.internet.interfaces import IDelayedCall, IReactorTime
 
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import Window
@@ -19,11 +18,8 @@ MAX_UNACKED_EVENTS = 250
 class AckPacer:
     """Collects the marks of stored windows, and passes them on when their acks are due."""
 
-    def __init__(self, reactor: Any, send_acks: Callable[[Sequence[PublisherMark]], None]) -> None:
-        """
-        :param reactor: provides IReactorTime.
-        :param send_acks: called with the marks that were collected since its last call.
-        """
+    def __init__(self, reactor: IReactorTime, send_acks: Callable[[Sequence[PublisherMark]], None]) -> None:
+        """:param send_acks: called with the marks that were collected since its last call."""
         self._reactor = reactor
         self._send_acks = send_acks
         self._unacked_marks: list[PublisherMark] = []

@@ -22,6 +22,7 @@ from vizd.ingest.ownership import INodeOwnership, NodeClaims
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
 from vizd.ingest.server import LOCAL_HOST, GrpcServer, ServerSettings
+from vizd.util.reactor_interfaces import IThreadedReactor
 
 __all__ = ["IngestService"]
 
@@ -51,13 +52,12 @@ class IngestService(Service):
         inbox: Inbox,
         settings: ServerSettings,
         cluster: ClusterCallbacks,
-        reactor: Any,
+        reactor: IThreadedReactor,
         *,
         refusal_log: RefusalLog,
         node_ownership: INodeOwnership | None = None,
     ) -> None:
         """
-        :param reactor: provides IReactorFromThreads and IReactorTime.
         :param refusal_log: counts and logs refused calls.
         :param node_ownership: claims nodes; ``None``: no other daemon shares the log.
         """

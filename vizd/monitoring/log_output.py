@@ -22,6 +22,7 @@ from vizd.monitoring.log_destinations import Entry, LogFile, Output, select_outp
 from vizd.monitoring.log_format import FORMATS, level_of
 from vizd.monitoring.log_queue import LogQueue
 from vizd.monitoring.log_rate_limit import LogRateLimiter
+from vizd.util.reactor_interfaces import IThreadedReactor
 
 __all__ = ["EventFilter", "LogOutput", "TwistedLogHandler", "write_events"]
 
@@ -43,7 +44,7 @@ class LogOutput:
         level: str,
         log_format: str,
         twistd: Mapping[str, Any],
-        reactor: Any,
+        reactor: IThreadedReactor,
         create_observer: Callable[[], Any] | None,
     ) -> None:
         """

@@ -15,6 +15,8 @@ from twisted.internet.interfaces import IResolutionReceiver
 from twisted.internet.task import deferLater
 from zope.interface import implementer
 
+from vizd.util.reactor_interfaces import INetworkReactor
+
 __all__ = ["connect_to_host"]
 
 MAX_ADDRESSES = 16
@@ -26,7 +28,7 @@ T = TypeVar("T")
 
 
 async def connect_to_host(
-    reactor: Any, host: str, port: int, timeout_s: float, attempt: Callable[[Any], Coroutine[Any, Any, T]]
+    reactor: INetworkReactor, host: str, port: int, timeout_s: float, attempt: Callable[[Any], Coroutine[Any, Any, T]]
 ) -> T:
     """Run ``attempt`` with an endpoint for each address of ``host``. Return the first result and cancel the others.
 
@@ -89,7 +91,7 @@ class _Addresses:
         self.complete.callback(self._found)
 
 
-async def _resolve(reactor: Any, host: str, port: int, timeout_s: float) -> list[Any]:
+async def _resolve(reactor: INetworkReactor, host: str, port: int, timeout_s: float) -> list[Any]:
     """Return the addresses of ``host``; there is at least one."""
     try:
         # For a name that can't be encoded, Twisted's resolver would never answer.

@@ -14,6 +14,7 @@ from io import BytesIO
 from itertools import islice
 from typing import Any, Protocol
 
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.protocol import connectionDone
 from twisted.logger import Logger, LogPublisher
 from twisted.python.failure import Failure
@@ -95,7 +96,7 @@ class SharedLimits(Protocol):
     connections: Connections
     request_limit: IterationLimit
     refusals: Counter[str]
-    reactor: Any
+    reactor: IReactorTime
 
     def report_grpc_client(self, first_bytes: bytes, peer: Any) -> bool:
         """Return whether a new connection is one of gRPC. If so, count it, and log the right port."""

@@ -11,6 +11,7 @@ from typing import Any, BinaryIO, Protocol
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, gatherResults
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.web.server import Request
 
@@ -74,7 +75,9 @@ class OpenedFiles(Service):
 
     name = "opened files"
 
-    def __init__(self, archive: Archive, open_file: Callable[[BinaryIO], Awaitable[ServedFile]], reactor: Any) -> None:
+    def __init__(
+        self, archive: Archive, open_file: Callable[[BinaryIO], Awaitable[ServedFile]], reactor: IReactorTime
+    ) -> None:
         """:param open_file: loads a file; raises ``ValueError`` if nothing of it can be read."""
         self.archive = archive
         self._open_file = open_file

@@ -2,15 +2,18 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, cast
 
 from twisted.application.service import Service
+from twisted.internet.address import IPv4Address, IPv6Address
 from twisted.internet.defer import Deferred, gatherResults, maybeDeferred
 from twisted.internet.defer import TimeoutError as DeferredTimeout
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IProtocolFactory
+from twisted.internet.protocol import ServerFactory
 
 from vizd.access.hosts import join_address, listen_remedy
+from vizd.util.reactor_interfaces import INetworkReactor
 from vizd.web.site import HttpSite
 
 __all__ = ["HttpService"]
@@ -35,18 +38,18 @@ class HttpService(Service):
         site: HttpSite,
         hosts: Sequence[str],
         port: int,
-        reactor: Any,
+        reactor: INetworkReactor,
         remedy: Callable[[OSError], str] = listen_remedy,
         tls_factory: IProtocolFactory | None = None,
     ) -> None:
         """
-        :param reactor: provides IReactorTCP and IReactorTime.
         :param remedy: returns what to change if the port cannot be opened.
         :param tls_factory: serves the site with TLS; ``None``: the port has no TLS.
         """
         self._remedy = remedy
         self._connections = site.connections
-        self.factory = tls_factory or site
+        # Twisted declares that ``listenTCP`` needs a ``ServerFactory``, but any factory works.
+        self.factory = cast(ServerFactory, tls_factory or site)
         self.hosts = hosts
         self.port = port
         self._reactor = reactor
@@ -66,7 +69,7 @@ class HttpService(Service):
                 text = f"can't listen on {address} for HTTP: {error.strerror or error}"
                 raise OSError(f"{text}; {self._remedy(error)}") from None
             # If the port was 0, the next address gets the one that the system has selected.
-            self.port = listening.getHost().port
+            self.port = cast(IPv4Address | IPv6Address, listening.getHost()).port
             self._listening.append(listening)
         super().startService()
 

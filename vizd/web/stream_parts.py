@@ -5,8 +5,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from twisted.internet.interfaces import IReactorTime
-
 from vizd.eventlog.interfaces import ILog
 from vizd.messages.websocket import FileInfo
 from vizd.schema.schema import MS, nullable, object_with
@@ -16,6 +14,7 @@ from vizd.stream.budget.source import ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import log_from_ms
 from vizd.stream.updates import UpdateSource
+from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.web.admission import Admission
 from vizd.web.open_ranges import OpenRanges
 from vizd.web.past_states import PastStates
@@ -58,7 +57,7 @@ class StreamParts:
     past_states: PastStates
     updates: UpdateSource
     clients: Clients
-    reactor: IReactorTime
+    reactor: IThreadedReactor
     monotonic: Callable[[], float]
     wall_ms: Callable[[], int]
     coalesce_ms: int
@@ -92,7 +91,7 @@ def create_stream_parts(
     updates: UpdateSource,
     *,
     admission: Admission,
-    reactor: IReactorTime,
+    reactor: IThreadedReactor,
     monotonic: Callable[[], float],
     wall_ms: Callable[[], int],
     coalesce_ms: int,

@@ -7,10 +7,10 @@ lock, the round only reads what another daemon has saved.
 
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
@@ -59,7 +59,7 @@ class Archive(Service):
         saver: IncidentSaver,
         availability_saver: AvailabilitySaver,
         log: ILog,
-        reactor: Any,
+        reactor: IReactorTime,
     ) -> None:
         self.disk = disk
         self.catalog = store.catalog

@@ -18,6 +18,7 @@ from twisted.logger import Logger
 from vizd import __version__
 from vizd.diagnosis.notify.connection_errors import describe_connection_error
 from vizd.diagnosis.notify.proxy_variables import proxy_for
+from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.thread import NoThread, in_thread
 
 __all__ = ["INTERVAL_S", "Heartbeat"]
@@ -54,7 +55,7 @@ class Heartbeat(Service):
     name = "heartbeat"
 
     def __init__(
-        self, url: str, problem: Callable[[], str | None], reactor: Any, monotonic: Callable[[], float]
+        self, url: str, problem: Callable[[], str | None], reactor: IThreadedReactor, monotonic: Callable[[], float]
     ) -> None:
         """:param problem: returns why the daemon can't store, judge or notify, as a clause; ``None`` if it can."""
         self.counts = {"sent": 0, "failed": 0, "withheld": 0}

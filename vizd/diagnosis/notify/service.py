@@ -21,6 +21,7 @@ from vizd.diagnosis.notify.stores import Store
 from vizd.diagnosis.notify.transport import ThreadTransport
 from vizd.staleness import Staleness
 from vizd.util.certificate_expiry import Expiry
+from vizd.util.reactor_interfaces import IThreadedReactor
 
 __all__ = ["Notifier"]
 
@@ -54,7 +55,7 @@ class Notifier(Service):
         stale_store: Store,
         expiries: Callable[[], Sequence[Expiry]],
         certificate_store: Store,
-        reactor: Any,
+        reactor: IThreadedReactor,
         monotonic: Callable[[], float],
         wall_ms: Callable[[], int],
     ) -> None:

@@ -18,6 +18,7 @@ from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
 
 from vizd.diagnosis.notify.state import is_joinable, join_states
+from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
 
@@ -154,7 +155,7 @@ class FileStore(Store):
     can read both joins them. Damaged files are set aside.
     """
 
-    def __init__(self, path: Path, reactor: Any) -> None:
+    def __init__(self, path: Path, reactor: IThreadedReactor) -> None:
         self._paths = (path, path.with_stem(f"{path.stem}-interim"))
         self._reactor = reactor
         self._unread: set[Path] = set()

@@ -12,6 +12,7 @@ from vizd.diagnosis.notify.attempt import Attempt
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.pace import MAX_RETRY_S
 from vizd.diagnosis.notify.receivers import Receiver
+from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.thread import NoThread, in_thread
 
 __all__ = ["ThreadTransport"]
@@ -46,7 +47,7 @@ class ThreadTransport:
         count attempts, and ``dropped`` counts incidents that were given up.
     """
 
-    def __init__(self, receivers: Sequence[Receiver], reactor: Any) -> None:
+    def __init__(self, receivers: Sequence[Receiver], reactor: IThreadedReactor) -> None:
         self.counts: dict[tuple[str, ...], float] = {}
         for receiver in receivers:
             for result in get_args(_Result):

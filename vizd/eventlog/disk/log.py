@@ -14,7 +14,6 @@ from functools import partial
 from itertools import chain
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any
 
 from twisted.internet.defer import Deferred
 from twisted.logger import Logger
@@ -37,6 +36,7 @@ from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.segment import SegmentBoundaries
 from vizd.eventlog.stall_detector import StallDetector
 from vizd.eventlog.window import Window, WindowDraft
+from vizd.util.reactor_interfaces import IThreadedReactor
 
 __all__ = ["DiskLog"]
 
@@ -72,7 +72,7 @@ class DiskLog(TrimmingDiskLog):
         origin: str,
         max_age_ms: int,
         max_bytes: int,
-        reactor: Any,
+        reactor: IThreadedReactor,
         parts: Callable[[], Iterable[tuple[str, bytes]]],
         part_retention_ms: Mapping[str, int | None] = MappingProxyType({}),
         monotonic: Callable[[], float] = time.monotonic,
@@ -83,7 +83,6 @@ class DiskLog(TrimmingDiskLog):
         :param origin: the name of this daemon, for the windows that it appends.
         :param max_age_ms: the age at which windows are trimmed.
         :param max_bytes: the limit for the size of the blocks on disk, plus that of the unsealed windows in memory.
-        :param reactor: provides IReactorFromThreads and IReactorTime.
         :param parts: returns the pieces of a keyframe at the head, each with the name of its part.
         :param part_retention_ms: how long a part of a keyframe is kept after the time of the keyframe. 0: until the
             next keyframe; ``None``, or no entry: as long as the windows after the keyframe.

@@ -3,9 +3,10 @@
 from collections.abc import Callable
 from queue import SimpleQueue
 from threading import Thread
-from typing import Any, Protocol, TypeVar
+from typing import Protocol, TypeVar
 
 from twisted.internet.defer import Deferred
+from twisted.internet.interfaces import IReactorFromThreads
 from twisted.python.failure import Failure
 
 __all__ = ["IWorkerThread", "WorkerThread"]
@@ -31,8 +32,7 @@ class WorkerThread:
     The number of waiting jobs is not limited here: each caller waits for a job before it adds the next one.
     """
 
-    def __init__(self, name: str, reactor: Any) -> None:
-        """:param reactor: provides IReactorFromThreads."""
+    def __init__(self, name: str, reactor: IReactorFromThreads) -> None:
         self._reactor = reactor
         self._jobs: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         """``None`` ends the thread."""

@@ -12,7 +12,7 @@ import txredisapi
 from OpenSSL import SSL, crypto
 from twisted.internet.defer import CancelledError, Deferred
 from twisted.internet.endpoints import wrapClientTLS
-from twisted.internet.interfaces import IHandshakeListener
+from twisted.internet.interfaces import IHandshakeListener, IReactorTime
 from twisted.internet.protocol import Factory, connectionDone
 from twisted.protocols.policies import TimeoutMixin
 from twisted.python.failure import Failure
@@ -210,7 +210,7 @@ async def open_connection(
     endpoint: Any,
     address: RedisAddress,
     ca: Sequence[crypto.X509] | None,
-    reactor: Any,
+    reactor: IReactorTime,
     add_certificate: AddCertificate | None = None,
 ) -> RedisConnection:
     """Return a connection, after the TLS handshake if ``address`` requires one.

@@ -18,6 +18,7 @@ from twisted.logger import Logger
 from vizd.eventlog.redis.connection import CONNECT_TIMEOUT_S, RedisConnection, RedisError, RedisRefusal, open_connection
 from vizd.eventlog.redis.scripts import LOG
 from vizd.eventlog.redis.url import RedisAddress
+from vizd.util.reactor_interfaces import INetworkReactor
 from vizd.util.tcp_client import connect_to_host
 from vizd.util.tls_client import AddCertificate
 
@@ -60,13 +61,10 @@ class Connector:
         self,
         address: RedisAddress,
         ca: Sequence[crypto.X509] | None,
-        reactor: Any,
+        reactor: INetworkReactor,
         add_certificate: AddCertificate | None = None,
     ) -> None:
-        """
-        :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
-        :param reactor: provides IReactorTCP, IReactorTime and IReactorPluggableNameResolver.
-        """
+        """:param ca: trusted certificates for TLS; ``None``: those that the machine trusts."""
         self.address = address
         self._ca = ca
         self._add_certificate = add_certificate

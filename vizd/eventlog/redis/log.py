@@ -16,9 +16,9 @@ also ends if it has started without the state, and another daemon then stores a 
 import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
-from typing import Any
 
 from twisted.internet.defer import Deferred
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import deferLater
 from twisted.logger import Logger
 from zope.interface import implementer
@@ -68,7 +68,7 @@ class RedisLog(BaseRedisLog):
         origin: str,
         max_age_ms: int,
         max_bytes: int,
-        reactor: Any,
+        reactor: IReactorTime,
         parts: Callable[[bool], Iterable[tuple[str, bytes]]],
         monotonic: Callable[[], float] = time.monotonic,
         pace_s: float = 0.05,
@@ -78,7 +78,6 @@ class RedisLog(BaseRedisLog):
         :param origin: the name of this run of the daemon. No other daemon of the log may have it.
         :param max_age_ms: the age at which windows are trimmed.
         :param max_bytes: the limit for the windows in the memory of this daemon.
-        :param reactor: provides IReactorTime.
         :param parts: returns the pieces of a keyframe at the head, each with the name of its part. Its argument is true
             if other daemons may start from this keyframe, so that it needs all parts and not only the state.
         :param monotonic: returns seconds from any start.

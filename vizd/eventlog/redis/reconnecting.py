@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 from typing import Any, Literal
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import deferLater
 from twisted.logger import Logger
 
@@ -38,7 +39,7 @@ class ReconnectingConnection:
     def __init__(
         self,
         connector: Connector,
-        reactor: Any,
+        reactor: IReactorTime,
         monotonic: Callable[[], float],
         on_error: Callable[[], object],
         on_replaced: Callable[[RedisConnection, LogReplaced], Coroutine[Any, Any, None]],

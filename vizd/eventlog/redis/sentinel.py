@@ -6,8 +6,8 @@ Sentinel regularly, and also stops reading for a moment whenever a replica leave
 """
 
 from contextlib import suppress
-from typing import Any
 
+from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import deferLater
 from twisted.logger import Logger
 
@@ -30,8 +30,7 @@ FAILOVER_WAIT_S = 3.0
 class SentinelWatch:
     """Watches for a failover. It does nothing for connections that were not opened through a Sentinel."""
 
-    def __init__(self, connector: Connector, reactor: Any) -> None:
-        """:param reactor: provides IReactorTime."""
+    def __init__(self, connector: Connector, reactor: IReactorTime) -> None:
         self._connector = connector
         self._reactor = reactor
         self._primary: RedisAddress | None = None

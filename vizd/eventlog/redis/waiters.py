@@ -4,9 +4,10 @@ The tasks of the log report their progress here. A caller that resumes may close
 no deferred fires within a task: each fires from the reactor, in its next iteration.
 """
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from twisted.internet.defer import Deferred
+from twisted.internet.interfaces import IReactorTime
 
 __all__ = ["Waiters"]
 
@@ -28,8 +29,7 @@ class Waiters:
     :ivar has_ended: Redis contains another log, and a waiter is told so.
     """
 
-    def __init__(self, reactor: Any) -> None:
-        """:param reactor: provides IReactorTime."""
+    def __init__(self, reactor: IReactorTime) -> None:
         self._reactor = reactor
         self.when_caught_up: Deferred[None] = Deferred()
         self.has_caught_up = False
