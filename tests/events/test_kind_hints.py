@@ -14,23 +14,24 @@ class MeantNamesTests(SynchronousTestCase):
     def test_the_words_of_an_operator_get_the_kinds_that_they_mean(self) -> None:
         self.assert_meanings(
             {
-                "Raft.LeaderElected": "election Elections electon leader leaders Raft.Election leader_change",
+                "Raft.LeaderElected": "election Elections elected leader raft_leader Raft.Election leader_change",
                 "Raft.VoteReq,Raft.VoteGranted": "vote votes",
                 "Raft": "term lease failover",
                 "Swim.Confirm": "dead death deaths died down crash crashes Swim.Dead",
                 "Swim": "gossip members",
                 "Lsm.L0Stall": "stall stalls Compaction.Stall",
-                "Lsm.FlushTriggered,Lsm.FlushStart,Lsm.FlushComplete": "flush flushes Lsm.Flush",
-                "Lsm.Operations": "reads writes",
+                "Lsm.FlushTriggered,Lsm.FlushStart,Lsm.FlushComplete": "flush flushes flushed Lsm.Flush lsm_flush",
+                "Swim.Leave": "leaving left",
+                "Watch": "watcher watching",
                 "Shard.SnapshotStart,Shard.SnapshotDone": "snapshots",
-                "Compaction": "compact compactions",
+                "Compaction": "compact compactions Lsm.Compaction Lsm.Compactions",
                 "Wal.Fsync": "sync fsyncs",
             }
         )
 
     def test_a_word_without_a_kind_gets_no_hint(self) -> None:
         words = "all alert deletion error finding health heartbeat load partition rate replication restart stale state"
-        self.assert_meanings({"": f"{words} status wait . -"})
+        self.assert_meanings({"": f"{words} status wait batch cash read ready write . -"})
 
     def test_a_typing_error_gets_the_right_name(self) -> None:
         self.assert_meanings(
@@ -44,7 +45,8 @@ class MeantNamesTests(SynchronousTestCase):
         )
 
     def test_after_a_type_its_own_kinds_come_first_and_the_type_last(self) -> None:
-        self.assert_meanings({"Watch.Leads": "Watch.Leader", "Compaction": "Compaction.Stop", "Raft": "Raft.*"})
+        self.assert_meanings({"Watch.Leads": "Watch.Leader", "Shard.SnapshotStart": "Shard.Start"})
+        self.assert_meanings({"Compaction": "Compaction.Stop", "Raft": "Raft.*", "Wal": "Wal.Write"})
 
     def test_each_usual_word_leads_to_names_that_exist(self) -> None:
         self.assert_meanings(USUAL_WORDS)

@@ -4,6 +4,7 @@ A wrong hint is worse than none. So similar letters count only if they look like
 """
 
 import re
+from collections.abc import Mapping
 from difflib import get_close_matches
 
 from vizd.events.catalogue import KINDS, TYPES_BY_NAME, EventType
@@ -12,46 +13,50 @@ __all__ = ["USUAL_WORDS", "meant_names"]
 
 USUAL_WORDS = {
     "Raft": "consensus failover leadership lease term",
-    "Raft.LeaderElected": "elect elected election leader leaderchange leaderelection leading newleader",
-    "Raft.VoteReq,Raft.VoteGranted": "vote voting",
+    "Raft.LeaderElected": "elect election leader leaderchange leaderelection leading newleader",
+    "Raft.VoteReq,Raft.VoteGranted": "vote",
+    "Raft.VoteReq": "requestvote voterequest",
     "Swim": "gossip liveness member membership",
-    "Swim.Alive": "join joined up",
-    "Swim.Suspect": "suspected suspicion",
-    "Swim.Confirm": "confirmed crash crashed dead death die died down",
+    "Swim.Alive": "join up",
+    "Swim.Suspect": "suspicion",
+    "Swim.Confirm": "crash dead death die down",
     "Swim.Leave": "left",
     "Wal.Fsync": "sync",
     "Wal.SegmentRoll": "roll",
     "Wal.SegmentRoll,Wal.SegmentGc": "segment",
-    "Wal.CorruptionTruncated": "corrupt corruption truncated truncation",
-    "Compaction": "compact compacting merge",
+    "Wal.CorruptionTruncated": "corrupt corruption truncate truncation",
+    "Compaction": "compact merge",
     "Compaction.BanditSelection": "selection",
     "Compaction.BanditReward": "reward",
     "Compaction.BanditSelection,Compaction.BanditReward": "bandit",
     "Compaction.GuardRebalance,Lsm.GuardAdjustment": "guard",
-    "Lsm.FlushTriggered,Lsm.FlushStart,Lsm.FlushComplete": "flush flushing memtable",
-    "Lsm.L0Stall": "stall stalled stalling writestall",
+    "Lsm.FlushTriggered,Lsm.FlushStart,Lsm.FlushComplete": "flush memtable",
+    "Lsm.L0Stall": "stall writestall",
     "Lsm.L0AdmissionStart,Lsm.L0AdmissionComplete": "admission l0admission",
     "Lsm.WritePressureUpdate": "backpressure pressure writepressure",
-    "Lsm.DiskProbe,Lsm.DiskProbePending,Lsm.DiskProbeFailed": "disk probe",
-    "Lsm.Operations": "ops read write",
+    "Lsm.DiskProbe,Lsm.DiskProbePending,Lsm.DiskProbeFailed": "disk",
+    "Lsm.Operations": "ops",
     "Lsm.WritesOverdue": "overdue",
-    "Shard": "migration move rebalance rebalancing",
-    "Shard.SnapshotStart,Shard.SnapshotDone": "snapshot",
+    "Shard": "migration move rebalance",
+    "Shard.SnapshotStart,Shard.SnapshotDone": "installsnapshot snapshot",
     "SlotHeat": "heatmap hot slot",
     "Watch.Follows": "follower",
-    "Watch.Position": "commit",
 }
-"""For a value of ``types``, the words that operators use for these events. Their plurals count too."""
+"""For a value of ``types``, the words that operators use for these events. They also count with an ending."""
 
+_ENDINGS = ("", "s", "es", "ed", "ing", "er")
+_OTHER_WORDS = ("batch", "head", "match", "patch")
+"""These are no typing errors, although each differs from a name by one letter."""
 _MIN_SIMILARITY = 0.85
 """By this measure of ``difflib``, ``waal`` is near ``wal``, and ``restart`` is not near ``start``."""
 _MIN_SIMILARITY_IN_TYPE = 0.7
 """A type has few kinds, so less is enough among them: ``Watch.Leader`` means ``Watch.Leads``."""
+_PUNCTUATION = re.compile(r"[\W_]+")
 
 
 def _word_of(name: str) -> str:
     """Return a name without case and punctuation."""
-    return re.sub(r"[\W_]", "", name.lower())
+    return _PUNCTUATION.sub("", name.lower())
 
 
 _NAMES_BY_SPELLING = (
@@ -65,34 +70,52 @@ _NAMES_BY_WORD = _NAMES_BY_SPELLING | {word: names for names, words in USUAL_WOR
 
 def meant_names(unknown_name: str) -> list[str]:
     """Return the types or kinds that a name probably means; an empty list if that is not clear."""
-    first_part, dot, rest = unknown_name.partition(".")
-    word = _word_of(rest if dot else first_part)
-    event_type = TYPES_BY_NAME.get(first_part.lower())
-    if event_type is None:
-        names = _names_for(word)
+    first_part, *other_parts = _PUNCTUATION.split(unknown_name.lower())
+    event_type = TYPES_BY_NAME.get(first_part)
+    if event_type is not None:
+        names: str | None = _names_after_type(event_type, "".join(other_parts))
     else:
-        names = _similar_kind(word, event_type) or _names_for(word) or event_type.name
+        # Before a dot, there is a wrong type.
+        _, _, kind_part = unknown_name.rpartition(".")
+        names = _names_for(_word_of(kind_part) or first_part)
     return names.split(",") if names else []
 
 
-def _similar_kind(word: str, event_type: EventType) -> str | None:
+def _names_after_type(event_type: EventType, word: str) -> str:
+    """Return the value of ``types`` for a word that follows a right type. It is that type if nothing else fits."""
+    if not word:
+        return event_type.name
     kinds = {_word_of(kind.name): str(kind) for kind in event_type.kinds if kind.name}
+    kinds_with_word = [name for spelling, name in kinds.items() if word in spelling]
+    if kinds_with_word:
+        return ",".join(kinds_with_word)
+    # ``Lsm.Compaction`` has a right name after the wrong type. It does not mean the similar ``Lsm.Operations``.
+    right_name = _look_up(word, _NAMES_BY_SPELLING)
+    if right_name:
+        return right_name
     matches = get_close_matches(word, kinds, n=1, cutoff=_MIN_SIMILARITY_IN_TYPE)
-    return kinds[matches[0]] if matches else None
+    if matches:
+        return kinds[matches[0]]
+    return _names_for(word) or event_type.name
 
 
 def _names_for(word: str) -> str | None:
-    """Return the value of ``types`` for a known word, its plural, or a misspelling of it."""
-    for form in (word, word.removesuffix("s"), word.removesuffix("es")):
-        if form in _NAMES_BY_WORD:
-            return _NAMES_BY_WORD[form]
-    # With another first letter, it is rather another word than a usual one: ``deletion`` is no ``election``.
-    candidates = [known for known in _NAMES_BY_WORD if known in _NAMES_BY_SPELLING or known[0] == word[:1]]
-    matches = get_close_matches(word, candidates, n=1, cutoff=_MIN_SIMILARITY)
+    """Return the value of ``types`` for a usual word, or for a name that may be misspelled."""
+    names = _look_up(word, _NAMES_BY_WORD)
+    if names or word in _OTHER_WORDS:
+        return names
+    matches = get_close_matches(word, _NAMES_BY_SPELLING, n=1, cutoff=_MIN_SIMILARITY)
     if matches:
-        return _NAMES_BY_WORD[matches[0]]
+        return _NAMES_BY_SPELLING[matches[0]]
     # In a short name, one typing error already leaves too little similarity.
     return next((name for spelling, name in _NAMES_BY_SPELLING.items() if _is_mistyped(word, spelling)), None)
+
+
+def _look_up(word: str, names_by_word: Mapping[str, str]) -> str | None:
+    """Return the entry of a word, which may have an ending, as ``flushes`` and ``leaving`` have."""
+    stems = [word.removesuffix(ending) for ending in _ENDINGS]
+    forms = [*stems, *(stem + "e" for stem in stems)]
+    return next((names_by_word[form] for form in forms if form in names_by_word), None)
 
 
 def _is_mistyped(word: str, spelling: str) -> bool:
