@@ -101,17 +101,17 @@ class Options(UsageOptions):
         try:
             super().parseOptions(options)
         except UsageError as error:
-            raise SystemExit(f"vizd: {self._explain(error)}") from None
+            raise SystemExit(f"vizd: {self._explain(error, options or [])}") from None
 
-    def _explain(self, error: UsageError) -> str:
+    def _explain(self, error: UsageError, arguments: Sequence[str]) -> str:
         """Return the text of an error, with a hint if it is about an unknown option."""
         unknown = _UNKNOWN_OPTION.fullmatch(str(error))
         if unknown is None:
             return str(error)
-        own_names = [name.removesuffix("=") for name in self.longOpt]
         # Twisted's other runner, ``twist``, has other options.
         twistd = self.parent if self.parent is not None and "nodaemon" in self.parent else None
-        return f"{error}: {unknown_option_hint(unknown['name'], sorted(own_names), twistd)}"
+        hint = unknown_option_hint(unknown["name"], arguments, own=self, twistd=twistd)
+        return f"{error}: {hint}"
 
     def parseArgs(self, *arguments: str) -> None:
         """Refuse all positional arguments."""

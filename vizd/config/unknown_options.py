@@ -1,6 +1,7 @@
 """The advice for an option after ``vizd`` that the daemon does not know. It may be one of ``twistd``, or mistyped."""
 
-from collections.abc import Iterable
+from collections.abc import Sequence
+from difflib import get_close_matches
 
 from twisted.python.usage import Options
 
@@ -8,31 +9,50 @@ from vizd.util.name_hints import name_hint
 
 __all__ = ["unknown_option_hint"]
 
-_LIKELY_MEANT = {"p": "for the port, use --port", "debug": "for debug logging, use --log-level debug"}
-"""``twistd`` has these options too, but would start a profiler or a debugger."""
+_LIKELY_MEANT = {
+    "h": "for help, use --help",
+    "http-port": "for the HTTP port, use --port",
+    "p": "for the port, use --port",
+    "debug": "for debug logging, use --log-level debug",
+}
+"""The nearest option would mislead for these. With the last two, ``twistd`` would start a profiler or a debugger."""
+_ALSO_OWN = ("help", "version")
+"""Both ``twistd`` and the daemon have these options."""
+_MIN_SIMILARITY = 0.85
+"""By this measure of ``difflib``, ``log-file`` is near twistd's ``logfile``, and ``uri`` is not near its ``uid``."""
 
 
-def unknown_option_hint(name: str, own_names: Iterable[str], twistd: Options | None) -> str:
-    """Return a clause that says what to write instead of an option. All names are without their leading dashes.
+def unknown_option_hint(name: str, arguments: Sequence[str], own: Options, twistd: Options | None) -> str:
+    """Return a clause that says what to write instead of an option.
 
+    :param name: the unknown option, without its leading dashes.
+    :param arguments: all that follows ``vizd`` on the command line.
+    :param own: the options of the daemon.
     :param twistd: the options of ``twistd``; ``None`` if another program starts the daemon.
     """
-    usage = _usage_in_twistd(name, twistd) if twistd is not None else None
-    if usage is None:
-        return name_hint(name, [f"--{own}" for own in own_names])
-    remedy = f"put it before vizd, as in: twistd {usage} vizd"
-    if name in _LIKELY_MEANT:
-        return f"{_LIKELY_MEANT[name]}; if you mean the option of twistd, {remedy}"
-    return f"it belongs to twistd, so {remedy}"
+    own_options = sorted(f"--{each.removesuffix('=')}" for each in own.longOpt)
+    # Of ``-data-dir``, the parser reports only the first letter.
+    for argument in arguments:
+        option, _, _ = argument.partition("=")
+        if option.startswith(f"-{name}") and f"-{option}" in own_options:
+            return f"write -{option}, with two dashes"
+
+    hint_of_twistd = None if twistd is None else _hint_of_twistd(name, twistd)
+    likely_meant = _LIKELY_MEANT.get(name)
+    if likely_meant and hint_of_twistd:
+        return f"{likely_meant}; {hint_of_twistd}"
+    return likely_meant or hint_of_twistd or name_hint(name, own_options)
 
 
-def _usage_in_twistd(name: str, twistd: Options) -> str | None:
-    """Return how ``twistd`` takes an option, such as ``--pidfile VALUE`` for ``pid-file``; ``None`` if it does not.
-
-    This has the long name also for a letter, so that the user sees what the option does.
-    """
-    long_name = twistd.synonyms.get(name) or twistd.synonyms.get(name.replace("-", ""))
-    if long_name is None:
+def _hint_of_twistd(name: str, twistd: Options) -> str | None:
+    """Return the advice for an option of ``twistd``, which may be mistyped; ``None`` for any other name."""
+    matches = get_close_matches(name, twistd.synonyms, n=1, cutoff=_MIN_SIMILARITY)
+    if not matches:
+        return None
+    # The long name shows the user what a letter does.
+    long_name = twistd.synonyms[matches[0]]
+    if long_name in _ALSO_OWN:
         return None
     takes_value = f"{long_name}=" in twistd.longOpt
-    return f"--{long_name} VALUE" if takes_value else f"--{long_name}"
+    usage = f"--{long_name} VALUE" if takes_value else f"--{long_name}"
+    return f"if you mean --{long_name} of twistd, put it before vizd, as in: twistd {usage} vizd"
