@@ -85,8 +85,8 @@ def replay(
 ) -> None:
     """Publish the events in FILE, as the nodes that published them; - is standard input.
 
-    The daemon judges a faster replay by its own clock, so durations and incidents can differ from the original ones.
-    vizctl open FILE shows the original ones.
+    The daemon judges a replay by its own clock. So if --speed makes it faster than real time, durations and incidents
+    can differ from the original ones. vizctl open FILE shows the original ones.
 
     The daemon must not have a connection to one of these nodes. An older daemon is asked for its nodes at --url, by
     default port 9090 of the host in --grpc. --ca is for both ports; without --ca the connection to the gRPC port is not
