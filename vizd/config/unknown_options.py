@@ -16,8 +16,6 @@ _LIKELY_MEANT = {
     "debug": "for debug logging, use --log-level debug",
 }
 """The nearest option would mislead for these. With the last two, ``twistd`` would start a profiler or a debugger."""
-_ALSO_OWN = ("help", "version")
-"""Both ``twistd`` and the daemon have these options."""
 _MIN_SIMILARITY = 0.85
 """By this measure of ``difflib``, ``log-file`` is near twistd's ``logfile``, and ``uri`` is not near its ``uid``."""
 
@@ -37,21 +35,22 @@ def unknown_option_hint(name: str, arguments: Sequence[str], own: Options, twist
         if option.startswith(f"-{name}") and f"-{option}" in own_options:
             return f"write -{option}, with two dashes"
 
-    hint_of_twistd = None if twistd is None else _hint_of_twistd(name, twistd)
+    hint_of_twistd = None if twistd is None else _hint_of_twistd(name, twistd, own_options)
     likely_meant = _LIKELY_MEANT.get(name)
     if likely_meant and hint_of_twistd:
         return f"{likely_meant}; {hint_of_twistd}"
     return likely_meant or hint_of_twistd or name_hint(name, own_options)
 
 
-def _hint_of_twistd(name: str, twistd: Options) -> str | None:
+def _hint_of_twistd(name: str, twistd: Options, own_options: Sequence[str]) -> str | None:
     """Return the advice for an option of ``twistd``, which may be mistyped; ``None`` for any other name."""
     matches = get_close_matches(name, twistd.synonyms, n=1, cutoff=_MIN_SIMILARITY)
     if not matches:
         return None
     # The long name shows the user what a letter does.
     long_name = twistd.synonyms[matches[0]]
-    if long_name in _ALSO_OWN:
+    if f"--{long_name}" in own_options:
+        # Both have ``--help`` and ``--version``, and after ``vizd`` the user means ours.
         return None
     takes_value = f"{long_name}=" in twistd.longOpt
     usage = f"--{long_name} VALUE" if takes_value else f"--{long_name}"
