@@ -308,6 +308,23 @@ class AdmissionTests(PortCase):
         self.assertEqual(await deferToThread(run, whole), (b"101", None))
 
 
+async def stalled_client(case: PortCase) -> tuple[Any, Any]:
+    """Connect a client with a small buffer that reads only ``connected``. Return its socket, and a file to read it."""
+
+    def open_stream() -> tuple[Any, Any]:
+        raw = case.dial(receive_buffer_bytes=4_096)
+        raw.sendall(UPGRADE % case.port)
+        received = raw.makefile("rb")
+        skip_head(received)
+        read_frame(received)
+        return raw, received
+
+    raw, received = await deferToThread(open_stream)
+    case.addCleanup(raw.close)
+    case.addCleanup(received.close)
+    return raw, received
+
+
 class FlowTests(PortCase):
     """Clients that stall or are silent."""
 
@@ -329,16 +346,7 @@ class FlowTests(PortCase):
         await self.talk(talk, max_queue=1)
 
     async def test_buffers_hold_little_data_for_a_client_that_stalls(self) -> None:
-        def stall() -> Any:
-            raw = self.dial(receive_buffer_bytes=4_096)
-            raw.sendall(UPGRADE % self.port)
-            received = raw.makefile("rb")
-            skip_head(received)
-            return raw, received, read_frame(received)
-
-        raw, received, _ = await deferToThread(stall)
-        self.addCleanup(raw.close)
-        self.addCleanup(received.close)
+        _, received = await stalled_client(self)
         for number in range(190):
             self._append(200 * number, 200)
             for _ in range(2):
@@ -425,18 +433,7 @@ class ClosingClientTests(PortCase):
 
     async def stall_and_close(self) -> tuple[Any, int]:
         """Return the file from which the client reads, and the number of events that it was sent."""
-
-        def open_stream() -> Any:
-            raw = self.dial(receive_buffer_bytes=4_096)
-            raw.sendall(UPGRADE % self.port)
-            received = raw.makefile("rb")
-            skip_head(received)
-            read_frame(received)
-            return raw, received
-
-        raw, received = await deferToThread(open_stream)
-        self.addCleanup(raw.close)
-        self.addCleanup(received.close)
+        raw, received = await stalled_client(self)
         [connection] = [each for each in reactor.getReaders() if isinstance(each, Server)]
         appended = 0
         # The kernel can take a little more after its first refusal. With 64 KiB, the daemon would stop reading.
