@@ -2,6 +2,7 @@
 
 import threading
 from collections.abc import Sequence
+from unittest import mock
 
 from twisted.logger import LogEvent, Logger, formatEvent
 from twisted.trial.unittest import SynchronousTestCase
@@ -54,6 +55,35 @@ class LogQueueTests(SynchronousTestCase):
         self.log.info("early")
         self.queue.flush(TIMEOUT_S)
         self.assertEqual(self.written, ["early"])
+
+    def test_another_thread_can_log_while_the_start_waits_for_the_new_thread(self) -> None:
+        start_thread = threading.Thread.start
+        # It stands for a finalizer in the new thread, whose time a test can't choose.
+        logging_thread = threading.Thread(target=self.log.info, args=("during the start",))
+
+        def start_after_logging(thread: threading.Thread) -> None:
+            start_thread(logging_thread)
+            logging_thread.join(TIMEOUT_S)
+            self.assertFalse(logging_thread.is_alive(), "the start holds the lock of the queue")
+            start_thread(thread)
+
+        with mock.patch.object(threading.Thread, "start", start_after_logging):
+            self.queue.start()
+        self.queue.flush(TIMEOUT_S)
+        self.assertEqual(self.written, ["during the start"])
+
+    def test_a_start_during_or_after_the_first_one_adds_no_thread(self) -> None:
+        with mock.patch.object(threading.Thread, "start", side_effect=self.queue.start) as start_thread:
+            self.queue.start()
+            self.queue.start()
+        self.assertEqual(start_thread.call_count, 1)
+
+    def test_a_flush_starts_the_thread_if_the_system_has_refused_it_before(self) -> None:
+        with mock.patch.object(threading.Thread, "start", side_effect=RuntimeError("can't start new thread")):
+            self.assertRaises(RuntimeError, self.queue.start)
+        self.log.info("the reason")
+        self.queue.flush(TIMEOUT_S)
+        self.assertEqual(self.written, ["the reason"])
 
     def test_events_that_do_not_fit_are_counted_in_their_place(self) -> None:
         self.block()

@@ -54,10 +54,18 @@ class LogQueue:
     def start(self) -> None:
         """Start to write, unless that has been done. The thread would not survive a later fork."""
         with self._changed:
-            if not self._is_started:
-                # Python 3.13.0 can't start a thread whose object was created before a fork (CPython's gh-134381).
-                threading.Thread(target=self._run, name="log output", daemon=True).start()
-                self._is_started = True
+            if self._is_started:
+                return
+            self._is_started = True
+        # Python 3.13.0 can't start a thread whose object was created before a fork (CPython's gh-134381).
+        thread = threading.Thread(target=self._run, name="log output", daemon=True)
+        try:
+            # This waits for the new thread, in which a finalizer may log meanwhile. So the lock has to be free.
+            thread.start()
+        except RuntimeError:
+            # The system has refused a thread. The next flush tries again, instead of waiting for its whole timeout.
+            self._is_started = False
+            raise
 
     def flush(self, timeout_s: float) -> None:
         """Wait until all events are written, for at most this time."""
