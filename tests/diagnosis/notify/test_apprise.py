@@ -3,6 +3,7 @@
 import json
 import time
 from io import BytesIO
+from itertools import product
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs
@@ -35,6 +36,11 @@ BY_KEY = {
 }
 """By URL: the field with the key, and the field and the value that close an alert."""
 BY_ALIAS = (f"opsgenie://{UUID}", f"jira://{UUID}")
+WEBHOOK_SCHEMES = ("json", "jsons", "form", "forms", "xml", "xmls")
+NOT_SENT = (
+    "has a parameter in its query that is not sent; to send a parameter, write a minus before its name,"
+    " as in ?-token=VALUE"
+)
 
 
 class ServiceCase(SynchronousTestCase):
@@ -132,6 +138,41 @@ class PagerTests(ServiceCase):
             plugin.notify(body=OPENING.body, title=OPENING.title, notify_type="failure", body_format="text")
             key = json.loads(self.requests[0].body)[BY_KEY[url][0]]
             self.assertEqual(self.receiver(url).alert_key_v1(OPENING.title), key, url)
+
+
+class WebhookTests(ServiceCase):
+    def test_a_parameter_that_is_not_sent_gets_a_warning_without_a_part_of_the_url(self) -> None:
+        queries = ("sig=k7", "k7", "k7=", "rto=9&sig=k7", "rto=9;sig=k7", "+sig=a&-sig=b&sig=k7", "host=k7", "path=k7")
+        for scheme, query in product(WEBHOOK_SCHEMES, queries):
+            receiver = self.receiver(f"{scheme}://h.invalid/hook?{query}")
+            self.assertEqual(receiver.warning, f"line 1 ({receiver.service}) {NOT_SENT}", (scheme, query))
+            self.assertIsNone(receiver.send(OPENING))
+            self.assertNotIn("k7", self.requests[-1].url)
+
+    def test_a_parameter_that_apprise_uses_gets_no_warning(self) -> None:
+        queries = (
+            "",
+            "?method=put&verify=no&redirect=yes&rto=9&cto=9&format=html&overflow=split",
+            "?emojis=no&store=no&tz=UTC&retry=1&wait=1&optional=no",
+            "?user=u&password=p&pass=p&port=81",
+            "?Method=put&RTO=9&User=u&PASS=p",
+            "?-a=1&+b=2&:c=3",
+            "?%2Da=1&%2Bb=2&%3Ac=3&%20d=4",
+            "?&rto=9;cto=9&",
+        )
+        for scheme, query in product(WEBHOOK_SCHEMES, queries):
+            self.assertIsNone(self.receiver(f"{scheme}://h.invalid/hook{query}").warning, (scheme, query))
+
+    def test_an_option_counts_only_for_the_plugin_that_has_it(self) -> None:
+        self.assertIsNone(self.receiver("form://h.invalid/hook?attach-as=file").warning)
+        self.assertEqual(self.receiver("json://h.invalid/hook?attach-as=file").warning, f"line 1 (JSON) {NOT_SENT}")
+
+    def test_a_token_is_sent_in_the_query_or_in_a_header_as_the_manual_says(self) -> None:
+        for scheme in WEBHOOK_SCHEMES:
+            receiver = self.receiver(f"{scheme}://h.invalid/hook?-token=k7&+Authorization=Bearer%20k8")
+            self.assertIsNone(receiver.send(OPENING))
+            self.assertEqual(self.requests[-1].path_url, "/hook?token=k7")
+            self.assertEqual(self.requests[-1].headers["Authorization"], "Bearer k8")
 
 
 class ChatTests(ServiceCase):

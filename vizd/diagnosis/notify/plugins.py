@@ -22,6 +22,8 @@ _TITLE_MARKUP_CHARACTERS = 3
 """Apprise adds so many when it makes the title the first line of plain text or Markdown."""
 _MAIL_TLS_PORT = 465
 _MAIL_STARTTLS_PORTS = (25, 587)
+_LOGIN_AND_PORT_PARAMETERS = ("user", "password", "pass", "port")
+"""Apprise reads these from the query of any URL, but a plugin does not list them among its options."""
 
 _Parameters = Mapping[str, str]
 """The query of the URL. What it sets is never corrected."""
@@ -216,6 +218,32 @@ class _Ntfy(Adapter):
         return None
 
 
+class _Webhook(Adapter):
+    """A generic webhook. Apprise reads its own options from the query, and drops parameters that it does not know."""
+
+    attributes = (*Adapter.attributes, "template_args", "template_kwargs")
+
+    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+        # Unlike ``parameters``, Apprise also splits at a semicolon, and keeps a name that has no value.
+        parts = apprise.URLBase.parse_url(url, sanitize=False)
+        names = parts["qsd"] if parts else ()
+        # A needless ``&`` gives an empty name.
+        if all(self._uses_parameter(plugin, name) for name in names if name):
+            return None
+        return (
+            "has a parameter in its query that is not sent; to send a parameter, write a minus before its name,"
+            " as in ?-token=VALUE"
+        )
+
+    def _uses_parameter(self, plugin: Any, name: str) -> bool:
+        """Return whether Apprise reads this parameter as an option, or adds it to the query, headers or body."""
+        options = (*plugin.template_args, *_LOGIN_AND_PORT_PARAMETERS)
+        prefixes = [group["prefix"] for group in plugin.template_kwargs.values()]
+        # Apprise takes a leading space for the prefix ``+``.
+        has_prefix = name.startswith((*prefixes, " "))
+        return has_prefix or name.strip().lower() in options
+
+
 ADAPTERS: dict[str, Adapter] = {
     "pagerduty": Pager("dedup", "action"),
     "opsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
@@ -233,6 +261,9 @@ ADAPTERS: dict[str, Adapter] = {
     "tgram": _Telegram(),
     "mailto": _Email(),
     "ntfy": _Ntfy(),
+    "json": _Webhook(),
+    "form": _Webhook(),
+    "xml": _Webhook(),
 }
 """By one of the URL schemes of the plugin. Unlike the name of its class, these are public."""
 
