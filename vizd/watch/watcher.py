@@ -33,8 +33,8 @@ from vizd.watch.trouble import TroubleReporter
 __all__ = ["Watcher"]
 
 _RESOLVE_S = 5.0
-"""While all its addresses answer, a name is resolved at this interval. The DNS of Kubernetes lets an answer be cached
-for as long."""
+"""While all its addresses answer, a name is resolved at this interval. A new address can take longer to appear,
+because the DNS server may answer from its cache."""
 _UNLISTED_S = 60.0
 """If a name no longer resolves to an address, that address is still asked until it has been silent for this time. A
 headless service of Kubernetes drops a pod that is not ready, and only the pod's port shows whether its node has ended.
