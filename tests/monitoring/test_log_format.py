@@ -167,6 +167,8 @@ class SecretTests(SynchronousTestCase):
             f"/ws/events?token={secret}",
             f"/ws/events?access_token={secret}&x=1",
             f"Bearer%20{secret}",
+            f"/hook?-token=VALUE{secret}",
+            f"/hook?-token=VALUE&token={secret}",
         ):
             for form in FORMATS.values():
                 line = form(event("{message}", message=message, raw=message.encode(), log_failure=failure(message)))

@@ -30,6 +30,8 @@ _UNPRINTABLE = re.compile("[\0-\x1f\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u20
 """Control characters, line breaks, surrogates, and characters that are invisible or change the direction of text."""
 _SECRET = re.compile(r"(?i)(\bbearer(?:[.:=]|\s|%20|\+)+|token=)[\w.~+/%=-]+")
 """A token after ``Bearer`` or ``token=``, as in a header, a WebSocket subprotocol or a URL."""
+_PLACEHOLDER = "token=VALUE"
+"""The daemon's advice has this example. If it were hidden, the advice would seem to quote the user's URL."""
 _LEGACY_FIELDS = frozenset(("debug", "failure", "format", "isError", "message", "system", "time", "why"))
 """Fields that ``twisted.python.log`` adds to events that it forwards."""
 
@@ -139,7 +141,10 @@ def _truncate(text: str, max_chars: int) -> str:
 
 
 def _remove_secrets(text: str) -> str:
-    return _SECRET.sub(r"\1[not shown]", text)
+    def hide(match: re.Match[str]) -> str:
+        return match[0] if match[0] == _PLACEHOLDER else f"{match[1]}[not shown]"
+
+    return _SECRET.sub(hide, text)
 
 
 def _escape_unprintable(text: str) -> str:

@@ -17,6 +17,7 @@ from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.plugins import ADAPTERS, Pager
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_file import read_receivers
+from vizd.monitoring.log_format import FORMATS
 
 UUID = "ab12cd34-ab12-4c5d-8e9f-0123456789ab"
 LINK = "https://viz.example.com/?incident=node-dead.node-2.113"
@@ -148,6 +149,11 @@ class WebhookTests(ServiceCase):
             self.assertEqual(receiver.warning, f"line 1 ({receiver.service}) {NOT_SENT}", (scheme, query))
             self.assertIsNone(receiver.send(OPENING))
             self.assertNotIn("k7", self.requests[-1].url)
+
+    def test_the_log_output_does_not_hide_the_example_in_the_warning(self) -> None:
+        warning = self.receiver("jsons://h.invalid/hook?token=k7").warning
+        for format_event in FORMATS.values():
+            self.assertIn(NOT_SENT, format_event({"log_format": "{warning}", "warning": warning}))
 
     def test_a_parameter_that_apprise_uses_gets_no_warning(self) -> None:
         queries = (
