@@ -33,7 +33,7 @@ async def draw(daemon: Daemon, folder: Path) -> None:
         while not any(each.rule == "node-dead" for each in first.model.open_findings):  # noqa: ASYNC110
             await asyncio.sleep(0.1)
         await asyncio.sleep(2.0)
-        for read in (first.read_statuses, first.read_nodes, first.read_shards):
+        for read in (first.read_statuses, first.read_nodes, first.read_compactions, first.read_shards):
             await read(api)
         listening.cancel()
     for name, console in consoles.items():

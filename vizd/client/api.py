@@ -22,12 +22,14 @@ from vizd.client.http_client import HttpClient, Parameters, decode_map, incomple
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
 
-__all__ = ["Api"]
+__all__ = ["Api", "request_compactions"]
 
 MAX_ANSWER_BYTES = 256 * 1024 * 1024
 """The maximum size of an answer that is read as a whole. Histories and files are read in pieces, and have none."""
 MAX_LINE_BYTES = 64 * 1024 * 1024
 """The maximum size of a line of a history. A line has one window, and the daemon's windows have at most 1 MiB."""
+_MAX_SPANS = 10_000
+"""The highest ``limit`` that ``/api/storage`` accepts."""
 _OLDER_INCIDENT_DEFAULTS = {"impact": None, "archived": False}
 """The fields of an incident that older daemons do not send."""
 
@@ -275,6 +277,11 @@ class Api:
     def _older_daemon_error(self, missing: str, refusal: DaemonError) -> DaemonError:
         text = f"{self.address.url}: this norikv-vizd is an older version without {missing}; update it"
         return DaemonError(text, status=refusal.status, code=refusal.code)
+
+
+async def request_compactions(api: Api, from_ms: int) -> dict[str, Any]:
+    """Return ``/api/storage`` with the compactions since a time. Unlike the methods of ``Api``, this is not public."""
+    return await api._http.get_map("/api/storage", {"from": from_ms, "kinds": "compaction", "limit": _MAX_SPANS})
 
 
 def _incident_path(incident_id: str) -> str:

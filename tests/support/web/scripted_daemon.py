@@ -12,8 +12,8 @@ from websockets.exceptions import ConnectionClosed
 from websockets.http11 import Request, Response
 from websockets.sync.server import ServerConnection, serve
 
-Answer = int | bytes | dict[str, Any] | list[dict[str, Any]]
-"""An error status, a body, a JSON object, or lines of JSON."""
+Answer = int | bytes | dict[str, Any] | list[dict[str, Any]] | Callable[[str], "Answer"]
+"""An error status, a body, a JSON object, lines of JSON, or a function that makes one of them from a target."""
 Step = str | list[str] | dict[str, Any] | Callable[[ServerConnection], object]
 """A text message, its fragments, a JSON message, or something else to do with the connection."""
 
@@ -46,6 +46,8 @@ class ScriptedDaemon:
             return None if self._connections else connection.respond(401, "")
         answers = self._answers.get(request.path.partition("?")[0].rpartition("/")[2], [404])
         answer = answers.pop(0) if len(answers) > 1 else answers[0]
+        if callable(answer):
+            answer = answer(request.path)
         if isinstance(answer, int):
             return connection.respond(answer, "")
         if not isinstance(answer, bytes):

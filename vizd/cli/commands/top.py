@@ -21,8 +21,9 @@ __all__ = ["top"]
 MAX_KBPS = 2_000
 """The limit on the bandwidth of the live stream, so that a busy cluster does not overload ``top``. The event rates stay
 exact, because the daemon also counts the events that it leaves out."""
-FIRST_DATA_S = 1.5
-"""The time to collect data before the first screen or line of JSON is printed. A live screen is drawn at once."""
+FIRST_DATA_S = 2.1
+"""The time to collect data before the first screen or line of JSON is printed. It always contains a complete second of
+the daemon's clock, which the event rates need. A live screen is drawn at once."""
 PLAIN_REFRESH_S = 5.0
 """The time between two screens in a terminal that cannot redraw. It is long, because each is printed below the last."""
 JSON_REFRESH_S = 1.0

@@ -13,7 +13,7 @@ import msgspec
 from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import is_over
 from vizd.cli.lookup import distinct_labels
-from vizd.cli.top.node_row import NodeRow, current_measures, steps_after
+from vizd.cli.top.node_row import NodeRow, current_measures, has_young_step, steps_after
 from vizd.cli.top.rates import EventRates
 from vizd.cli.top.waiting import Status, WaitingMessages, WaitingStatuses
 from vizd.client.incidents import Incident, Silence
@@ -40,6 +40,7 @@ class Model:
     :ivar findings: the open findings, by id.
     :ivar incidents: the open incidents, by id.
     :ivar shard_measurements: the newest answer of ``/api/shards``; ``None`` if there is none.
+    :ivar running_compactions: their number on each node, by ``/api/storage``; ``None`` without a complete answer.
     :ivar rates: the numbers of events in the last seconds.
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why the live stream is not connected; ``None`` if it is, or if no stream is used.
@@ -60,6 +61,7 @@ class Model:
         self.findings: dict[str, FindingUpdate] = {}
         self.incidents: dict[str, Incident] = {}
         self.shard_measurements: Mapping[str, Any] | None = None
+        self.running_compactions: Counter[int] | None = None
         self.rates = EventRates()
         self.has_statuses = True
         self.connection_error: str | None = "connecting" if has_stream else None
@@ -83,6 +85,7 @@ class Model:
             case Connected(file=file):
                 self.connection_error = None
                 self.is_file = file is not None
+                self.rates.start(now_ms)
                 # The daemon sends the open findings again.
                 self.findings.clear()
                 # This may be another daemon, which numbers its changes differently.
@@ -105,6 +108,7 @@ class Model:
         """Forget the data that can become false while there is no connection. The next connection sends it again."""
         self.summary = None
         self.shard_measurements = None
+        self.running_compactions = None
         self.incidents.clear()
         self.moves.clear()
         self._waiting_messages.clear()
@@ -161,7 +165,7 @@ class Model:
                 case "Shard":
                     self._process_move(event)
                 case _:
-                    self._process_node_event(event)
+                    self._process_node_event(event, is_from_state=batch.snapshot)
 
     def _process_move(self, event: Mapping[str, Any]) -> None:
         shard = event["event"]["data"]["shard"]
@@ -172,7 +176,7 @@ class Model:
         elif shard in self.moves or len(self.moves) < MAX_SHARDS:
             self.moves[shard] = step
 
-    def _process_node_event(self, event: Mapping[str, Any]) -> None:
+    def _process_node_event(self, event: Mapping[str, Any], *, is_from_state: bool) -> None:
         data = event["event"]["data"]
         # The log of a Raft group reports node 0. Such an event is about its publisher.
         node = self._find_or_add_node(data.get("node") or event["node"])
@@ -180,7 +184,7 @@ class Model:
             return
         match event["event"]["type"], kind_of(event):
             case "Wal", "Fsync":
-                node.fsync_ms = data["kind"]["ms"]
+                node.note_fsync(data["kind"]["ms"], event["ts"], is_from_state=is_from_state)
             case "Compaction", "Start" | "Progress":
                 node.compactions.add((event.get("shard"), data["level"]))
             case "Compaction", "Finish":
@@ -203,15 +207,25 @@ class Model:
                 node.is_connected = entry["connected"]
                 node.lost = sum(loss["events"] for loss in entry["lost"] if loss["events"] is not None)
 
-    def update_measures(self, timeline: Mapping[str, Any]) -> None:
-        """Process an answer of ``/api/timeline`` for the last ``node_row.TIMELINE_MS``."""
+    def update_measures(self, timeline: Mapping[str, Any], requested_ms: int | None = None) -> None:
+        """Process an answer of ``/api/timeline`` for the last ``node_row.TIMELINE_MS``.
+
+        :param requested_ms: the daemon's time at the request; ``None``: all steps are complete.
+        """
+        is_step_young = requested_ms is not None and has_young_step(timeline, requested_ms)
         arrays_by_node = {arrays["node"]: arrays for arrays in timeline["nodes"]}
         for node in self.nodes.values():
             arrays = arrays_by_node.get(node.number, {})
             if node.number in self._forgotten_ms:
                 arrays = steps_after(self._forgotten_ms[node.number], arrays, timeline["from"], timeline["step_ms"])
-            node.measures = current_measures(arrays)
+            node.measures = current_measures(arrays, is_step_young=is_step_young)
             node.had_fsyncs |= any(value is not None for value in arrays.get("fsync_p99", ()))
+
+    def update_compactions(self, storage: Mapping[str, Any]) -> None:
+        """Process an answer of ``/api/storage`` with the compactions at the end of the log."""
+        may_lack_some = storage["omitted"] or any(group["unfinished"] for group in storage["merged"])
+        running_nodes = [span["node"] for span in storage["spans"] if span["end"] == "running"]
+        self.running_compactions = None if may_lack_some else Counter(running_nodes)
 
     def update_forgotten_nodes(self, cluster: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/cluster`` for the time of the timeline."""
@@ -343,6 +357,13 @@ class Model:
 
     def _shards_with(self, field_name: str, value: object) -> list[int]:
         return sorted(number for number, status in self.shards.items() if status.get(field_name) == value)
+
+    def compaction_count(self, node: NodeRow) -> int:
+        """Return the number of compactions that run on a node."""
+        if self.running_compactions is None:
+            # As with an older daemon. The events do not show that a compaction has ended with its process.
+            return len(node.compactions)
+        return self.running_compactions[node.number]
 
     def led_counts(self) -> Counter[int]:
         """Return the number of shards that each node leads."""

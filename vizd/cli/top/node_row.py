@@ -4,13 +4,13 @@
 ``/api/coverage``, its measurements in ``/api/timeline``, and its events.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from vizd.cli.table_text import state_word
 
-__all__ = ["STEP_MS", "TIMELINE_MS", "NodeRow", "current_measures", "steps_after"]
+__all__ = ["STEP_MS", "TIMELINE_MS", "NodeRow", "current_measures", "has_young_step", "steps_after"]
 
 TIMELINE_MS = 60_000
 """The span of the timeline that is read. A report of write pressure stays valid for this long."""
@@ -30,6 +30,8 @@ _CURRENT_STEPS = {
     "pressure": _ALL_STEPS,
 }
 """The measurements that are taken from the timeline, each with the number of newest steps whose values are current."""
+_YOUNG_MS = 1_500
+"""A step is *young* for this time after its start: it may not yet have the fsyncs of a whole second."""
 
 
 @dataclass(slots=True)
@@ -43,10 +45,12 @@ class NodeRow:
     :ivar label: the short name in its status, or empty.
     :ivar is_connected: whether the node publishes; ``None`` if it never did.
     :ivar fsync_ms: the duration of its newest fsync.
+    :ivar fsync_ts: the timestamp of that fsync, by the clock of the node.
     :ivar measures: the current values, by the name of their array in ``/api/timeline``.
     :ivar since_ms: when its state started; ``None`` if it never had a status.
     :ivar is_watched: whether a watcher publishes for it, so that it has no measurements of its storage.
-    :ivar compactions: the shard and the level of each running compaction. The shard is ``None`` if it is not reported.
+    :ivar compactions: the shard and the level of each compaction whose events have shown no end. The shard is ``None``
+        if it is not reported. See ``Model.compaction_count``.
     :ivar lost: the number of its events that were lost.
     :ivar had_fsyncs: its timeline has had an fsync.
     """
@@ -58,6 +62,7 @@ class NodeRow:
     label: str = ""
     is_connected: bool | None = None
     fsync_ms: int | None = None
+    fsync_ts: int = 0
     measures: dict[str, float] = field(default_factory=dict)
     since_ms: int | None = None
     is_watched: bool = False
@@ -103,16 +108,48 @@ class NodeRow:
             return None
         return self.measures.get(name)
 
+    def note_fsync(self, duration_ms: int, ts: int, *, is_from_state: bool) -> None:
+        """Keep an fsync if it is the newest."""
+        # The state has the last fsync of each shard, however old, and a part of it can arrive after live events.
+        # A live event counts whatever its timestamp, because the clock of the node may have been set back.
+        if is_from_state and self.fsync_ms is not None and ts <= self.fsync_ts:
+            return
+        self.fsync_ms = duration_ms
+        self.fsync_ts = ts
 
-def current_measures(arrays: Mapping[str, Any]) -> dict[str, float]:
-    """Return the newest value in each array of a node's timeline, unless it is too old."""
+
+def has_young_step(timeline: Mapping[str, Any], requested_ms: int) -> bool:
+    """Return whether the newest step of an answer of ``/api/timeline`` was young when it was requested."""
+    step_count = len(timeline["counts"]["wal"])
+    if not step_count:
+        return False
+    newest_start_ms = timeline["from"] + (step_count - 1) * timeline["step_ms"]
+    return requested_ms - newest_start_ms < _YOUNG_MS
+
+
+def current_measures(arrays: Mapping[str, Any], *, is_step_young: bool) -> dict[str, float]:
+    """Return the current value in each array of a node's timeline: usually the newest, unless it is too old.
+
+    Where the newest step may lack a peak, the value is the highest of several steps.
+    """
+    peak_steps = {
+        "fsync_p99": 2 if is_step_young else 1,
+        # Each engine reports every 10 s, so it takes two complete steps to have a report of each.
+        "pressure": _RECENT_STEPS,
+    }
     values = {}
     for name, step_count in _CURRENT_STEPS.items():
-        current_steps = arrays.get(name, ())[-step_count:]
-        known_values = [value for value in current_steps if value is not None]
-        if known_values:
-            values[name] = known_values[-1]
+        array = arrays.get(name, ())
+        current_values = _known_values(array, step_count)
+        if current_values:
+            peak_values = _known_values(array, peak_steps.get(name, 1))
+            values[name] = max(peak_values, default=current_values[-1])
     return values
+
+
+def _known_values(array: Sequence[float | None], step_count: int) -> list[float]:
+    """Return the values that the last ``step_count`` steps have, oldest first."""
+    return [value for value in array[-step_count:] if value is not None]
 
 
 def steps_after(at_ms: int, arrays: Mapping[str, Any], from_ms: int, step_ms: int) -> dict[str, Any]:

@@ -63,7 +63,8 @@ def node_lines(model: Model, now_ms: int, width: int, *, scroll: int, max_rows: 
     def row(node: NodeRow) -> dict[str, str]:
         label = _shorten_label(labels[node.number], node.number, label_width)
         leads = count_text(led_counts[node.number]) if model.has_statuses else UNKNOWN
-        return {"node": label, "state": _state_cell(node, now_ms), "leads": leads, **_measurement_cells(node)}
+        measurements = _measurement_cells(node, model.compaction_count(node))
+        return {"node": label, "state": _state_cell(node, now_ms), "leads": leads, **measurements}
 
     nodes = sorted(model.members, key=order)
     first = max(0, min(scroll, len(nodes) - 1))
@@ -116,13 +117,13 @@ def _state_cell(node: NodeRow, now_ms: int) -> str:
     return f"{node.state_word}, {amount} {unit}"
 
 
-def _measurement_cells(node: NodeRow) -> dict[str, str]:
+def _measurement_cells(node: NodeRow, compaction_count: int) -> dict[str, str]:
     """Return the cells from ``fsync`` to ``lost``, by column."""
     fsync = "not available" if node.is_watched else ms_text(node.measure("fsync_p99"))
     if node.has_no_writes and not node.is_watched:
         fsync = "no writes"
     reports_compactions = node.sends_data and not node.is_watched
-    compactions = count_text(len(node.compactions)) if reports_compactions else UNKNOWN
+    compactions = count_text(compaction_count) if reports_compactions else UNKNOWN
     return {
         "fsync": fsync,
         "write pressure": percent_text(node.measure("pressure")),

@@ -26,6 +26,13 @@ class EventRates:
 
     def __init__(self) -> None:
         self._seconds: deque[_Second] = deque()
+        self._first_s: int | None = None
+        """The second in which the stream has started. It is not counted, because its earlier events are missing."""
+
+    def start(self, now_ms: int) -> None:
+        """Note that the stream has connected. Only the first call counts: a later connection continues the stream."""
+        if self._first_s is None:
+            self._first_s = now_ms // 1_000
 
     def add(self, summary: Mapping[str, int], now_ms: int) -> None:
         """Add the counts of a batch to the current second, and forget the seconds that are too old.
@@ -34,6 +41,8 @@ class EventRates:
         :param now_ms: when the batch has arrived, in milliseconds since the Unix epoch.
         """
         now_s = now_ms // 1_000
+        if now_s == self._first_s:
+            return
         if not self._seconds or self._seconds[-1].unix_s != now_s:
             self._seconds.append(_Second(now_s, Counter()))
         counts = self._seconds[-1].counts
@@ -48,9 +57,12 @@ class EventRates:
     def per_second(self, now_ms: int) -> dict[str, list[int]]:
         """Return the counts of the last ``RATES_KEPT_S`` complete seconds, oldest first, by the name of their type.
 
-        A type is included only if one of the stored seconds has an event of it.
+        A type is included only if one of the stored seconds has an event of it. The result is empty until the
+        first complete second is over.
         """
         now_s = now_ms // 1_000
+        if now_s - 1 == self._first_s:
+            return {}
         counts_by_second = {second.unix_s: second.counts for second in self._seconds}
         history = [counts_by_second.get(unix_s, Counter()) for unix_s in range(now_s - RATES_KEPT_S, now_s)]
         seen_names = {name for counts in counts_by_second.values() for name in counts}

@@ -3,6 +3,7 @@
 import asyncio
 import copy
 from collections.abc import Awaitable, Callable, Coroutine
+from functools import partial
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
@@ -14,7 +15,7 @@ from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import STEP_MS, TIMELINE_MS
 from vizd.cli.top.screen import View, draw, is_large
 from vizd.cli.top.terminal import LiveTerminal
-from vizd.client.api import Api
+from vizd.client.api import Api, request_compactions
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected
 from vizd.client.subscriber import Subscriber
@@ -27,6 +28,9 @@ POLL_NODES_S = 2.0
 """The pause between two requests for the measurements of the nodes. It is longer, because the answers are larger."""
 POLL_SHARDS_S = 5.0
 """The pause between two requests for the measurements of the shards, which have the largest answers."""
+_COMPACTIONS_MS = 2_000
+"""The span for which compactions are requested. It has to reach back into the log, which grows at least once a second.
+A longer one would only add compactions that have ended."""
 _UNLIMITED_HEIGHT = 10_000
 """The height for a screen that is printed. Nothing has to be left out there, because the terminal can scroll."""
 
@@ -112,6 +116,7 @@ class Top:
         return [
             self._repeat(api, self.read_statuses, POLL_STATUSES_S),
             self._repeat(api, self.read_nodes, POLL_NODES_S),
+            self._repeat(api, self.read_compactions, POLL_NODES_S),
             self._repeat(api, self.read_shards, POLL_SHARDS_S),
         ]
 
@@ -170,7 +175,19 @@ class Top:
             # The first step of the timeline starts before the requested time.
             past = await _request_cluster(api, from_ms=now_ms - TIMELINE_MS - STEP_MS)
             self._process_answer(self.model.update_forgotten_nodes, past or {"statuses": []})
-        self._process_answer(self.model.update_measures, timeline)
+        self._process_answer(partial(self.model.update_measures, requested_ms=now_ms), timeline)
+
+    async def read_compactions(self, api: Api) -> None:
+        """Request the compactions that are running, if they are shown."""
+        if self._options.is_json:
+            return
+        try:
+            storage = await _request_newest_compactions(api, self.clock.now_ms())
+        except DaemonError:
+            # The last answer would stay on the screen, while the live stream has newer events.
+            self.model.running_compactions = None
+            raise
+        self._process_answer(self.model.update_compactions, storage)
 
     async def read_shards(self, api: Api) -> None:
         """Request the measurements of the shards, if they are shown."""
@@ -211,6 +228,17 @@ class Top:
             self._paused_moment = _Moment(copy.deepcopy(self.model), self.clock.now_ms())
         else:
             self._paused_moment = None
+
+
+async def _request_newest_compactions(api: Api, now_ms: int) -> _Answer:
+    """Return the answer of ``/api/storage`` about the end of the log."""
+    from_ms = now_ms - _COMPACTIONS_MS
+    storage = await request_compactions(api, from_ms)
+    log_end_ms = storage.get("to_ms")
+    if isinstance(log_end_ms, int) and log_end_ms <= from_ms:
+        # The answer is empty, because the log ends earlier. That of a file or of a stale daemon can do so.
+        storage = await request_compactions(api, max(0, log_end_ms - _COMPACTIONS_MS))
+    return storage
 
 
 async def _request_cluster(api: Api, *, after: int | None = None, from_ms: int | None = None) -> _Answer | None:
