@@ -8,6 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.slow_logs import FoldedLog
 from tests.support.events.decoded import WindowEvent, draft, elected, stepped_down, window_event
+from tests.support.folds.served_cluster import ServedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
@@ -127,3 +128,87 @@ class ShardsTests(SynchronousTestCase):
         self.assertEqual((shard["leader"], shard["fsync_p99_ms"], self.log.reads), (2, 3, reads))
         self.now_ms += shards.SHARED_MS
         self.assertEqual(self.get()["shards"][0]["fsync_p99_ms"], 900)
+
+
+class LoadTests(SynchronousTestCase):
+    """Clients read 400 times and write 40 times a second. At first, node 1 leads."""
+
+    def setUp(self) -> None:
+        self.cluster = ServedCluster(shards=1)
+
+    def serve(self, seconds: int, reads: dict[int, int]) -> None:
+        """Let some nodes count in each second. ``reads`` has the rate of each."""
+        cluster = self.cluster
+        writes = {"writes_begun": 40, "writes_ended": 40}
+        for _ in range(seconds):
+            reports = [
+                cluster.event("Lsm.Operations", node, owner=0, node=node, reads_begun=rate, **writes)
+                for node, rate in reads.items()
+            ]
+            cluster.send(*reports)
+            cluster.wait(0.95)
+
+    def fail_over(self) -> None:
+        self.serve(61, {1: 400, 2: 0, 3: 0})
+        self.cluster.close(1)
+        self.cluster.replace_leader(1, 2)
+
+    def assertTrueLoad(self) -> None:
+        """Check instants of the last second. The span can lack the report of a second in which a stream has ended."""
+        served = self.cluster.served()
+        for back_ms in (0, 300, 700):
+            [shard] = served.json(f"/api/shards?at={self.cluster.now_ms - back_ms}")["shards"]
+            self.assertApproximates(shard["reads_per_s"], 400, 15)
+            self.assertApproximates(shard["writes_per_s"], 40, 1.5)
+
+    def test_reads_count_once_in_the_minute_after_a_failover(self) -> None:
+        self.fail_over()
+        for _ in range(5):
+            self.serve(14, {2: 400, 3: 0})
+            self.assertTrueLoad()
+
+    def test_the_dead_leader_keeps_its_rate_of_writes(self) -> None:
+        self.fail_over()
+        self.serve(30, {2: 400, 3: 0})
+        [shard] = self.cluster.served().json("/api/shards")["shards"]
+        self.assertEqual(shard["replicas"][0]["writes_per_s"], 40)
+
+    def test_reads_count_once_if_the_first_leader_returns_and_leads_again(self) -> None:
+        self.fail_over()
+        self.serve(20, {2: 400, 3: 0})
+        self.cluster.start(1)
+        self.cluster.replace_leader(2, 1, term=3)
+        self.serve(10, {1: 400, 2: 0, 3: 0})
+        self.assertTrueLoad()
+
+    def test_seconds_in_which_no_replica_has_counted_are_left_out_after_a_failover(self) -> None:
+        self.fail_over()
+        self.cluster.close(2, 3)
+        self.cluster.wait(20)
+        self.cluster.reconnect(2, 3)
+        self.serve(10, {2: 400, 3: 0})
+        self.assertTrueLoad()
+
+    def test_reads_do_not_fall_if_the_leader_was_cut_off_from_the_daemon(self) -> None:
+        self.serve(61, {1: 400, 2: 0, 3: 0})
+        self.cluster.close(1)
+        self.serve(20, {2: 0, 3: 0})
+        self.cluster.reconnect(1)
+        self.cluster.replace_leader(1, 1)
+        self.serve(10, {1: 400, 2: 0, 3: 0})
+        self.assertTrueLoad()
+
+    def test_reads_do_not_fall_if_a_follower_is_cut_off_a_minute_after_an_election(self) -> None:
+        self.cluster.replace_leader(1, 2)
+        self.serve(61, {1: 200, 2: 200, 3: 0})
+        self.cluster.close(1)
+        self.serve(20, {2: 200, 3: 0})
+        self.assertTrueLoad()
+
+    def test_reads_do_not_fall_if_the_leader_begins_to_publish_later(self) -> None:
+        self.cluster = ServedCluster(shards=0)
+        self.serve(30, {2: 0, 3: 0})
+        self.cluster.start(4)
+        self.cluster.send(self.cluster.election(4, shard=0, term=1))
+        self.serve(31, {2: 0, 3: 0, 4: 400})
+        self.assertTrueLoad()

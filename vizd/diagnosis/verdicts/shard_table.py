@@ -6,7 +6,7 @@ windows of the log.
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -17,7 +17,7 @@ from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
 from vizd.events.json_layout import duration_of, fsync_tail_slice
-from vizd.state.coverage import COMPLETE, Coverage
+from vizd.state.coverage import COMPLETE, DISCONNECTED, Coverage
 
 __all__ = ["ShardStorage", "ShardTable"]
 
@@ -93,6 +93,8 @@ class ShardStorage:
         self._targets: dict[Facet, _Target] = {}
         self._coverage = coverage
         self._counted_seconds: dict[int, set[int]] = {}
+        self._absent_seconds: dict[int, set[int]] = {}
+        """For the same nodes, the seconds in which they had no stream."""
 
     def add_window(self, window: Window) -> None:
         """Add the events of a window. Only those with a heat, a write pressure or counters are decoded."""
@@ -122,12 +124,24 @@ class ShardStorage:
             statuses = self._coverage.step_statuses(node, self.from_ms, 1_000, (self.to_ms - self.from_ms) // 1_000)
             complete = {index for index, status in enumerate(statuses) if status == COMPLETE}
             self._counted_seconds[node] = complete - self._coverage.late_steps(node, self.from_ms, self.to_ms, 1_000)
+            absent = {index for index, status in enumerate(statuses) if status in (DISCONNECTED, None)}
+            self._absent_seconds[node] = absent
         return self._counted_seconds[node]
 
-    def rate(self, node: int, count: int) -> float | None:
-        """Return a count of a replica per second; ``None`` if its node has sent no counters in the span."""
+    def seconds_counted_by(self, nodes: Iterable[int]) -> set[int]:
+        """Return the indexes of the seconds in which the operations of at least one of these nodes are counted."""
+        return set[int]().union(*(self._counted_seconds.get(node, ()) for node in nodes))
+
+    def rate(self, node: int, count: int, zero_if_absent: Set[int] = frozenset()) -> float | None:
+        """Return a count of a replica per second; ``None`` if its node has sent no counters in the span.
+
+        :param zero_if_absent: seconds that count as 0 if the node had no stream in them. Usually they are left out.
+        """
         seconds = self._counted_seconds.get(node)
-        return round(count / len(seconds), 2) if seconds else None
+        if not seconds:
+            return None
+        zero_seconds = self._absent_seconds[node] & zero_if_absent
+        return round(count / (len(seconds) + len(zero_seconds)), 2)
 
     def _add_target(self, facet: Facet) -> _Target:
         """Decide how the events with a new facet are counted, and store and return the decision."""
@@ -164,6 +178,8 @@ class ShardTable:
         self._nodes: dict[int, NodeStatus] = {}
         self._shards: dict[int, ShardStatus] = {}
         self._elections = Counter[int]()
+        self._history = history
+        self._with_new_leader: set[int] = set()
         self._uncounted_elections = history.elections(self.elections_from_ms, at_ms)
         for status in history.at(at_ms):
             if isinstance(status, NodeStatus):
@@ -175,6 +191,18 @@ class ShardTable:
         """Count the elections in short steps, and yield after each. Run it to its end before ``rows``."""
         for shards in self._uncounted_elections:
             self._elections.update(shards)
+            yield
+
+    def find_new_leaders(self, storage: ShardStorage) -> Iterator[None]:
+        """Find the shards whose leader has changed in the measured span. Run it like ``count_elections``."""
+        first_leaders: dict[int, int] = {}
+        for statuses in self._history.between(storage.from_ms, storage.to_ms):
+            for status in statuses:
+                if not isinstance(status, ShardStatus) or status.latest_leader is None:
+                    continue
+                first_leader = first_leaders.setdefault(status.shard, status.latest_leader)
+                if status.latest_leader != first_leader:
+                    self._with_new_leader.add(status.shard)
             yield
 
     def rows(self, storage: ShardStorage, only: Collection[int] = ()) -> Iterator[dict[str, Any]]:
@@ -190,7 +218,11 @@ class ShardTable:
 
     def _row(self, status: ShardStatus, storage: ShardStorage) -> dict[str, Any]:
         measured = storage.replicas.get(status.shard, {})
-        replicas = [self._replica_fields(node, measured, storage) for node in status.replicas]
+        # After a failover, the others serve the reads of an absent replica, which must not count twice. Without one,
+        # the replica has probably served its reads as before, and only the daemon has not seen them.
+        has_new_leader = status.shard in self._with_new_leader
+        served_seconds = storage.seconds_counted_by(status.replicas) if has_new_leader else set()
+        replicas = [self._replica_fields(node, measured, storage, served_seconds) for node in status.replicas]
         known_reads = [replica["reads_per_s"] for replica in replicas if replica["reads_per_s"] is not None]
         known_stalls = [replica["stalls"] for replica in replicas if replica["stalls"] is not None]
         stalls = sum(known_stalls) if known_stalls else None
@@ -205,10 +237,12 @@ class ShardTable:
             "replicas": replicas,
         }
 
-    def _replica_fields(self, node: int, measured: Mapping[int, _Replica], storage: ShardStorage) -> dict[str, Any]:
+    def _replica_fields(
+        self, node: int, measured: Mapping[int, _Replica], storage: ShardStorage, served_seconds: Set[int]
+    ) -> dict[str, Any]:
         replica = measured.get(node, _Replica())
         fields = {"node": node, **replica.fields()}
-        fields["reads_per_s"] = storage.rate(node, replica.reads)
+        fields["reads_per_s"] = storage.rate(node, replica.reads, zero_if_absent=served_seconds)
         fields["writes_per_s"] = storage.rate(node, replica.writes)
         status = self._nodes.get(node)
         would_report = status is not None and status.stream == TALKING and not status.watched

@@ -9,6 +9,7 @@ from bisect import bisect_left
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 
 from twisted.web.server import NOT_DONE_YET, Request
 
@@ -134,7 +135,7 @@ class ShardsEndpoint(PacedEndpoint[DaemonParts]):
         table = ShardTable(self.parts.status_history, oldest_ms, at_ms)
         times_ms = storage.from_ms, storage.to_ms, table.elections_from_ms
         yield b'{"from_ms":%d,"to_ms":%d,"elections_from_ms":%d,"shards":[' % times_ms
-        for _ in table.count_elections():
+        for _ in chain(table.count_elections(), table.find_new_leaders(storage)):
             # An empty slice ends the turn.
             yield b""
         yield from json_items(table.rows(storage, shards), _ROWS_PER_SLICE)
