@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 from unittest.mock import patch
 
+from apprise import URLBase
 from apprise.plugins import jira
 from autobahn.twisted.websocket import WebSocketServerProtocol
 from autobahn.websocket.compress import PerMessageDeflate
@@ -76,6 +77,11 @@ class PrivateNamesTests(SynchronousTestCase):
         self.assertTrue(Receiver("pagerduty://key@key", 1, "").is_pager)
         error = self.assertRaises(ValueError, Receiver, JIRA, 1, "")
         self.assertIn("apprise has no apprise.plugins.jira.JIRA_API_LOOKUP;", str(error))
+
+    def test_the_throttle_of_a_plugin_is_required(self) -> None:
+        self.remove(URLBase, "throttle")
+        error = self.assertRaises(ValueError, Receiver, JIRA, 1, "")
+        self.assertIn("apprise has no NotifyJira.throttle;", str(error))
 
     def test_the_start_is_refused(self) -> None:
         receivers = Path(self.mktemp())

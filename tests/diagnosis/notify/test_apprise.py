@@ -1,5 +1,6 @@
 """What Apprise sends to the services that the manual names. No request leaves the process."""
 
+import gc
 import json
 import time
 from io import BytesIO
@@ -48,11 +49,16 @@ class ServiceCase(SynchronousTestCase):
     def setUp(self) -> None:
         self.requests: list[Any] = []
         answer = {"requestId": "r", "room_id": "!r:h", "user_id": "@u:h", "access_token": "t", "home_server": "h"}
+        self.pauses_s: list[int] = []
+        """Each is the ``Retry-After`` with which one request is refused."""
 
         def send(_: HTTPAdapter, request: Any, **__: Any) -> requests.Response:
             self.requests.append(request)
             response = requests.Response()
             response.status_code = 200
+            if self.pauses_s:
+                response.status_code = 429
+                response.headers["Retry-After"] = str(self.pauses_s.pop())
             body = b"ok" if "slack" in request.url else json.dumps(answer).encode()
             response.raw = BytesIO(body)
             return response
@@ -244,3 +250,24 @@ class ChatTests(ServiceCase):
         receiver = self.receiver(f"goalert://h.invalid/{UUID}")
         self.assertEqual([receiver.send(OPENING), receiver.send(CLOSING)], [None, None])
         self.assertEqual(waits_s, [])
+
+    def test_discord_gets_the_message_after_the_pause_that_it_asks_for_but_within_ten_minutes(self) -> None:
+        waits_s: list[float] = []
+        self.patch(time, "sleep", waits_s.append)
+        receiver = self.receiver(f"discord://1234567890/{'a' * 64}")
+        for asked_s in (120, 43_000):
+            self.pauses_s.append(asked_s)
+            self.assertIsNone(receiver.send(OPENING))
+        short_s, long_s = waits_s
+        # Apprise adds 10 s for a difference of the clocks.
+        self.assertApproximates(short_s, 125, 5)
+        self.assertEqual((long_s, len(self.requests)), (600, 4))
+
+    def test_a_plugin_logs_out_when_it_is_dropped_and_not_in_the_garbage_collector(self) -> None:
+        self.addCleanup(gc.collect)  # After a failure, the logout has to stay in the process too.
+        self.addCleanup(gc.enable)
+        gc.disable()
+        receiver = self.receiver("matrix://user:password@h.invalid/!r:h")
+        self.assertIsNone(receiver.send(OPENING))
+        del receiver
+        self.assertRegex(self.requests[-1].url, "/logout$")

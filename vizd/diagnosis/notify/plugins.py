@@ -6,6 +6,7 @@ This needs attributes that Apprise does not document. Each ``Adapter`` lists the
 import re
 import sys
 from collections.abc import Mapping
+from functools import cache
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
@@ -14,9 +15,10 @@ import apprise
 import requests
 
 from vizd.diagnosis.notify.message import Message, shortened_body
+from vizd.diagnosis.notify.pace import MAX_RETRY_AFTER_S
 from vizd.util.private_names import require_names
 
-__all__ = ["ADAPTERS", "Pager", "adapter_of", "load_plugin"]
+__all__ = ["ADAPTERS", "Pager", "adapter_of", "limit_pauses", "load_plugin"]
 
 _TITLE_MARKUP_CHARACTERS = 3
 """Apprise adds so many when it makes the title the first line of plain text or Markdown."""
@@ -34,7 +36,7 @@ class Adapter:
 
     attributes: tuple[str, ...] = (
         "mark_delivered", "socket_read_timeout", "resolve_format", "overflow_mode", "overflow_buffer",
-        "overflow_amalgamate_title", "body_maxlen", "title_maxlen", "socket_connect_timeout",
+        "overflow_amalgamate_title", "body_maxlen", "title_maxlen", "socket_connect_timeout", "throttle",
     )  # fmt: skip
     priorities: Mapping[str, object] = {}
     """By the type of a message."""
@@ -274,6 +276,23 @@ def adapter_of(plugin: Any) -> Adapter:
     adapter = next((ADAPTERS[scheme] for scheme in schemes if scheme in ADAPTERS), Adapter())
     adapter.check(plugin)
     return adapter
+
+
+@cache
+def limit_pauses() -> None:
+    """Let no plugin sleep for more than ``MAX_RETRY_AFTER_S``. Some sleep for as long as their server asks.
+
+    Call it after ``adapter_of`` has checked the name of the method. Further calls do nothing.
+    """
+    throttle = apprise.URLBase.throttle
+
+    def limited_throttle(self: Any, last_io: Any = None, wait: float | None = None) -> None:
+        limited_s = None if wait is None else min(wait, MAX_RETRY_AFTER_S)
+        throttle(self, last_io=last_io, wait=limited_s)
+
+    # The class is changed, because a wrapper in a plugin would make a reference cycle. Some plugins log out when they
+    # are freed, and the garbage collector could do that in the thread of the reactor.
+    apprise.URLBase.throttle = limited_throttle  # type: ignore[method-assign]
 
 
 def load_plugin(url: str) -> Any:

@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl
 from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, observe_attempt
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
-from vizd.diagnosis.notify.plugins import Pager, adapter_of, load_plugin
+from vizd.diagnosis.notify.plugins import Pager, adapter_of, limit_pauses, load_plugin
 from vizd.diagnosis.notify.state_v1 import old_alert_key
 
 __all__ = ["Receiver"]
@@ -68,6 +68,7 @@ class Receiver:
         _, _, query = url.partition("?")
         self._parameters = {name.lower(): value for name, value in parse_qsl(query)}
         self._adapter = adapter_of(plugin)
+        limit_pauses()
         self._timeout_advice = self._adapter.timeout_advice(plugin)
         self._logged_in_plugin: Any = None
         """A plugin that is kept for the next message, because it has a session."""
