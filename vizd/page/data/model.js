@@ -126,7 +126,7 @@ function nodeAt(/** @type {Sources} */ { store }, label, at, status) {
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
   const pressure = last("pressure", PRESSURE_HOLDS_MS);
   const reportHoldsMs = REPORT_HOLDS_MS + series.stepMs;
-  const p99 = last("p99");
+  const p99 = look.sendsData ? series.lastP99(id, at) : NaN;
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limits.get(id);
   return {

@@ -42,6 +42,8 @@ const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS, ...REPORT_FIELDS };
 export const TYPES = Object.values(EVENT_TYPES).map((type) => type.countName);
 /** Unless the caller says otherwise, a value counts as current for this long. Nodes report only every few seconds. */
 const CURRENT_MS = 15_000;
+/** A step is young if an answer has less than this of it: it may then lack the fsyncs of a whole second. */
+const YOUNG_MS = 1_500;
 
 export class Series {
   /** Increases with each change. */
@@ -58,6 +60,8 @@ export class Series {
   reported = new Set();
   /** Whether the last answer has lacked data because of a limit of the daemon. */
   isTruncated = false;
+  /** The daemon's time at the request for the newest step, which has no later data. */
+  #requestedAt = Infinity;
 
   /** Drop all data, and continue with steps of this length. */
   clear(stepMs) {
@@ -75,13 +79,17 @@ export class Series {
     return [this.first * this.stepMs, this.end * this.stepMs];
   }
 
-  replace(answer) {
+  /** As `take`, but drop all other data. */
+  replace(answer, requestedAt = Infinity) {
     this.clear(answer.step_ms);
-    this.take(answer);
+    this.take(answer, requestedAt);
   }
 
-  /** Merge an answer. It replaces all data if its step length differs, or if it does not touch the stored range. */
-  take(answer) {
+  /**
+   * Merge an answer. It replaces all data if its step length differs, or if it does not touch the stored range.
+   * @param {number} requestedAt the daemon's time at the request; by default, all steps count as complete
+   */
+  take(answer, requestedAt = Infinity) {
     this.isTruncated = Boolean(answer.truncated);
     // All arrays have the same length.
     const count = answer.counts.wal.length;
@@ -96,6 +104,7 @@ export class Series {
     this.#extend(Math.min(this.first, from), Math.max(this.end, from + count));
     for (const type of TYPES) this.#write(this.counts[type], from, answer.counts[type]);
     for (const item of answer.nodes) this.#writeNode(item, from);
+    if (from + count === this.end) this.#requestedAt = requestedAt;
     this.version += 1;
   }
 
@@ -148,6 +157,22 @@ export class Series {
       if (!Number.isNaN(value)) return value;
     }
     return NaN;
+  }
+
+  /** The fsync p99 as in `lastValue`. A young step may lack the slow fsyncs, so the step before it counts if higher. */
+  lastP99(node, at) {
+    const last = this.lastValue(node, "p99", at);
+    const step = this.newest(at);
+    const isYoung = step === this.end - 1 && this.#requestedAt - step * this.stepMs < YOUNG_MS;
+    const before = this.value(node, "p99", step - 1);
+    return isYoung && before > last ? before : last;
+  }
+
+  /** The highest value in the steps that overlap the last `spanMs` of the data up to `at`; 0: none. */
+  recentPeak(node, field, at, spanMs) {
+    const from = Math.min(at, this.#requestedAt) - spanMs;
+    const firstStepStart = from - (from % this.stepMs);
+    return Math.max(0, ...this.values(node, field, firstStepStart, at));
   }
 
   /** For how long a node has had no fsync at `at`, in whole steps; NaN if it has had none in the steps before. */

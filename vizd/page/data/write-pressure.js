@@ -23,10 +23,8 @@ export class WritePressure {
     this.stalls = sortedBy([...spans, ...merged], (stall) => stall.from_ms);
   }
 
-  /** A stall of a node that may last at `at`, or undefined. */
-  stall(node, at) {
-    return this.stalls.find(
-      (stall) => stall.node === node && stall.from_ms <= at && at <= stall.until_ms + STALL_OVER_MS,
-    );
+  /** A stall of a node that may last at `at`, or undefined. With `backMs`: one that was reported up to that long ago. */
+  stall(node, at, backMs = STALL_OVER_MS) {
+    return this.stalls.find((stall) => stall.node === node && stall.from_ms <= at && at <= stall.until_ms + backMs);
   }
 }

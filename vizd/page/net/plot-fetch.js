@@ -75,7 +75,9 @@ export class PlotFetch {
       return;
     }
     const start = (series.end - REPEATED_STEPS) * stepMs;
-    series.take(await get("api/timeline", { ...rangeParameters(start, time.now), step_ms: stepMs }));
+    const requestedAt = page.knownUntil();
+    const answer = await get("api/timeline", { ...rangeParameters(start, time.now), step_ms: stepMs });
+    series.take(answer, requestedAt);
     page.changed();
     if (page.store.writePressure.isOutdated) await this.#fetchStalls(from, to);
   }
@@ -113,10 +115,11 @@ export class PlotFetch {
     }
 
     const query = { ...rangeParameters(start, end), step_ms: stepMs };
+    const requestedAt = page.knownUntil();
     const answer = await this.#timelineRequest.ask("api/timeline", query, () => this.forgetWindow());
     if (!answer) return;
     this.isLoading = false;
-    store.series.replace(answer);
+    store.series.replace(answer, requestedAt);
     page.changed();
 
     this.#fetchStalls(start, end);

@@ -7,13 +7,11 @@ import { add, onClick, setHidden, setText } from "../ui/dom.js";
 import { LEAST_SPAN, NO_DATA_HATCH, fill, hatch, paintStake } from "../ui/draw.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
-import { heatBands, hottestAt, labelsOf, shadedRuns, stoppedRuns } from "./heat.js";
+import { PERIOD_MS, heatBands, hottestAt, labelsOf, shadedRuns, stoppedRuns } from "./heat.js";
 import { LABEL, Picture, boxOf, plotOf } from "./picture.js";
 import { HeatFetch } from "./window-fetch.js";
 import { cellText, hottestText, rateText, stoppedText } from "./words.js";
 
-/** The daemon counts in periods of this length. */
-const EVERY_MS = 5_000;
 const MOST_BAND = 36;
 /** The height of the map where the page scrolls, and its least height elsewhere. */
 const PHONE_HEIGHT = 360;
@@ -31,7 +29,7 @@ export class HeatMap {
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
-    this.heat = new HeatFetch(page, "api/storage/heat", EVERY_MS);
+    this.heat = new HeatFetch(page, "api/storage/heat", PERIOD_MS);
     this.root = add(box, "div.over-time", undefined, { "data-part": "heat", tabindex: -1 });
     this.picture = new Picture(page, this.root, "Shards over time");
     this.sentence = add(this.root, "p.text");
@@ -60,7 +58,7 @@ export class HeatMap {
   #hottest() {
     const { answer } = this.heat;
     const { at } = this.page.time;
-    return this.#hottestMemo.get([answer, Math.floor(at / EVERY_MS)], () => hottestAt(answer, at));
+    return this.#hottestMemo.get([answer, Math.floor(at / PERIOD_MS)], () => hottestAt(answer, at));
   }
 
   /** Return the rows, and update the legend and the remarks. */

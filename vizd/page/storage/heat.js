@@ -1,6 +1,8 @@
 /** Arranges an answer of `/api/storage/heat` as bands of cells, and finds the hottest shard. Pure. */
 import { mean, sortedBy, sum } from "../data/lists.js";
 
+/** The daemon counts in periods of this length. A step has one or more. */
+export const PERIOD_MS = 5_000;
 /** The scale reaches at least this multiple of the mean of all cells, so that an even load does not look hot. */
 const LEAST_TOP = 8;
 /** A shard is hot while it has this multiple of the mean of the other shards, plus a rate that is beyond chance. */
@@ -88,11 +90,25 @@ export function stoppedRuns(stops, stake) {
  * The busiest shard in the last step with data up to `at`: `{shard, rate, others, since}`; undefined if all were idle.
  * `others` is the mean rate of the other shards. If the shard is hot, `since` says since when, and `isEarlier` whether
  * the data begins there.
+ *
+ * Nodes count once a second, so 2.1 s of a period can have the counts of 3 s. A step with less than a period is
+ * therefore used only if it changes which shard is hot, or if the step before it has no rate.
  */
 export function hottestAt(answer, at) {
   const { shards, covered_ms: coveredMs } = answer;
   const last = coveredMs.findLastIndex((ms, step) => ms >= LEAST_COVERED_MS && startOf(answer, step) <= at);
   if (shards.length < 2 || last < 0) return undefined;
+  const newest = hottestIn(answer, last);
+  const isPartAfterWhole = coveredMs[last] < PERIOD_MS && coveredMs[last - 1] >= PERIOD_MS;
+  const whole = isPartAfterWhole ? hottestIn(answer, last - 1) : undefined;
+  return whole && hotShardOf(whole) === hotShardOf(newest) ? whole : newest;
+}
+
+const hotShardOf = (hottest) => (hottest?.since === undefined ? undefined : hottest.shard);
+
+/** The result of `hottestAt` for the step `last`. */
+function hottestIn(answer, last) {
+  const { shards, covered_ms: coveredMs } = answer;
   const { shard, counts } = busiestOf(shards, last);
   if (!counts[last]) return undefined;
   const othersIn = (step) => (sum(shards.map((row) => row.counts[step])) - counts[step]) / (shards.length - 1);

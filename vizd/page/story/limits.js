@@ -7,6 +7,9 @@ import { MEASURES } from "../data/measures.js";
 import { formatMs, formatPercent } from "../text/numbers.js";
 import { add, element, part, setHidden, setPieces, setStyles, setText, showEach } from "../ui/dom.js";
 
+/** Each engine reports its write pressure every 10 s, so this time has a report of each. */
+const PRESSURE_SPAN_MS = 12_000;
+
 export class Limits {
   /** These rows need a look at each of thousands of shards. */
   #replicaRows = new Memo();
@@ -20,12 +23,12 @@ export class Limits {
     this.meanings = add(body, "div");
   }
 
-  draw(/** @type {Model} */ { nodes, shards }) {
-    const { time, isStale } = this.page;
-    const { fsyncLimitMs } = this.page.store;
+  draw(/** @type {Model} */ { at, nodes, shards }) {
+    const { time, isStale, store } = this.page;
+    const { fsyncLimitMs } = store;
     const rows = [];
     const meanings = [];
-    const mostPressed = highest(nodes, (node) => node.pressure / node.limit);
+    const mostPressed = nearestPressure(nodes, store, at);
     if (mostPressed) {
       rows.push(pressureRow(mostPressed));
       meanings.push(MEASURES.pressure.meaning);
@@ -37,12 +40,25 @@ export class Limits {
     }
     rows.push(...this.#replicaRows.get([shards], () => replicaRows(shards)));
 
-    const note = time.isLive && !time.file && !isStale ? "now" : "";
+    const note = time.isLive && !time.file && !isStale ? "last seconds" : "";
     setHidden(this.root, !rows.length);
     setText(this.note, note);
     showEach(this.rows, rows, createLimitRow, showLimit);
     showEach(this.meanings, meanings, () => element("p.explained"), setText);
   }
+}
+
+/** `{label, pressure, limit, stall}` of the node whose recent peak of pressure is nearest to its limit; or undefined. */
+export function nearestPressure(nodes, /** @type {Store} */ { series, writePressure }, at) {
+  const peaks = nodes.map(({ id, label, limit, pressure: latest }) => {
+    const peak = series.recentPeak(id, "pressure", at, PRESSURE_SPAN_MS);
+    // The latest value can be older than the span. If it is NaN, as for a dead node, so is the result.
+    const pressure = Math.max(latest, peak);
+    // The first step of the peak starts before the span.
+    const stall = writePressure.stall(id, at, PRESSURE_SPAN_MS + series.stepMs);
+    return { label, pressure, limit, stall };
+  });
+  return highest(peaks, ({ pressure, limit }) => pressure / limit);
 }
 
 /** The node with the highest value; undefined if no node has one. */
