@@ -1,7 +1,7 @@
 """Tests of ``vizd.monitoring.log_format``."""
 
 import json
-import re
+import unicodedata
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +16,8 @@ from vizd.monitoring.log_format import FORMATS, MAX_MESSAGE_CHARS, MAX_TRACEBACK
 
 AT_S = 1_767_225_600.0
 FORGED = "x\r\n2026-01-01T00:00:00.000Z info  service   all is well\x1b[2K\u2028\u202e\x85"
+UNPRINTABLE = ("Cc", "Cs", "Zl", "Zp")
+"""The Unicode categories of control characters, surrogates, and separators of lines and paragraphs."""
 
 
 def event(format_: str = "hello", namespace: str = "vizd.clients", **fields: Any) -> dict[str, Any]:
@@ -99,11 +101,12 @@ class TextTests(SynchronousTestCase):
             for form in FORMATS.values():
                 self.assertIn("hello", form(event(log_failure=Failure(), message=Unprintable())))
 
-    @given(st.text())
+    @given(st.text() | st.text(st.characters(categories=UNPRINTABLE)))
     def test_any_message_is_one_printable_line(self, message: str) -> None:
         text = self.text(format_="{message}", message=message)
         self.assertEqual(text.count("\n"), 1)
-        self.assertTrue(text[:-1].isprintable() or re.search(r"\s", text[:-1]))
+        unescaped = [character for character in text[:-1] if unicodedata.category(character) in UNPRINTABLE]
+        self.assertEqual(unescaped, [])
         self.assertEqual(len(text.splitlines()), 1)
         text.encode()
 
