@@ -10,7 +10,7 @@ from tests.support.page.recorded_log import write_log
 from tests.support.processes.daemon import Daemon
 
 LENGTH_MS = 120_000
-SLOWER = ["fsync p99, node 1", "5 → 60 ms"]
+SLOWER = ["typical fsync p99, node 1", "5 → 60 ms"]
 _READ_ROWS = """
 const rows = document.querySelectorAll("[data-part=comparison] .change");
 return [...rows].map((row) => [...row.children].map((cell) => cell.textContent));

@@ -1,5 +1,6 @@
 """The page while it shows the current state."""
 
+import re
 import signal
 import socket
 import time
@@ -91,6 +92,27 @@ class OpeningTests(PageTestCase):
         page.shown(".types [data-type=wal]").click()
         self.assertEqual([row.values for row in EventTable(page).loaded_rows()], ["fsync 7 ms seg 0"])
         self.assertEqual(page.shown(".event-filter [name=types]").get_property("value"), "Wal")
+
+    def test_the_labels_say_which_value_of_which_time_a_figure_is(self) -> None:
+        pressure = event_json("Lsm.WritePressureUpdate", owner=1, node=1, ratio=0.75, threshold=0.5)
+        self.tell(self.connect(), alive(1), elected(1, 1), pressure, event_json("SlotHeat", owner=1, node=1, heat=0.5))
+        page = self.open("/?node=1")
+        page.wait_for("the start of the log is known", lambda: page.text(".axis .start"))
+        panel = r"Disk and engineslast (?:(\d+) min ?)?(?:(\d+) s)?.*latest write pressure"
+        span = page.wait_for("the panel is shown", lambda: re.search(panel, page.text(".nodes-open")))
+        minutes, seconds = map(int, span.groups(0))
+        log_age_s = time.time() - self.daemon.get("/api/timeline")[1]["from"] / 1_000
+        self.assertLess(60 * minutes + seconds, log_age_s + 1)
+
+        self.assertEqual(page.text("#values-note"), "Latest")
+        row = page.box("#rows .row")
+        page.command("Input.dispatchMouseEvent", type="mouseMoved", x=row["x"] + row["width"] / 2, y=row["y"] + 5)
+        page.wait_for("the values follow the pointer", lambda: page.text("#values-note") == "At pointer")
+        page.wait_for("the stopped shards do not", lambda: page.text("#stopped").startswith("latest: "))
+
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?shard=1")
+        replica = "highest write pressure75 %latest hot keys: level 0, slot 050 %"
+        page.wait_for("the replica is shown", lambda: replica in page.text(".of-replica"))
 
     def test_over_a_slow_line_it_shows_data_after_a_few_round_trips(self) -> None:
         self.tell(self.connect(), alive(1), elected(1, 1))

@@ -95,4 +95,4 @@ class HistoryTaskTests(PageTestCase):
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
         page.shown("[data-node='1'] .name").click()
         page.shown("[data-part=node] .compare").click()
-        page.wait_for("it is slower", lambda: "fsync p99, node 15 → 60 ms" in page.part("comparison"))
+        page.wait_for("it is slower", lambda: "typical fsync p99, node 15 → 60 ms" in page.part("comparison"))

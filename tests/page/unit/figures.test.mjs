@@ -7,6 +7,7 @@ import { NodeLabels } from "../../../vizd/page/data/node-labels.js";
 import { Store } from "../../../vizd/page/data/store.js";
 import { hottestAt } from "../../../vizd/page/storage/heat.js";
 import { nearestPressure } from "../../../vizd/page/story/limits.js";
+import { spansText } from "../../../vizd/page/story/stream.js";
 import { node, pressure, stallSpan, timeline } from "./daemon-data.mjs";
 
 const STEPS_MS = [1_000, 5_000, 10_000];
@@ -148,4 +149,11 @@ test("a shard stops being hot in the open period", () => {
 
 test("after an idle period, the open one names the busiest shard", () => {
   assert.equal(hottestOf(12_100, changesAt10s(0, 100), changesAt10s(0, 120)).shard, 1);
+});
+
+test("the rates of events are labelled with their own time, which is at most that of their plots", () => {
+  assert.equal(spansText(48, 1_000, true), "plot 48 s, mean of 10 s");
+  assert.equal(spansText(7, 1_000, true), "plot 7 s, mean of 7 s");
+  assert.equal(spansText(60, 10_000, true), "plot 10 min, mean of 100 s");
+  assert.equal(spansText(48, 1_000, false), "last 48 s");
 });

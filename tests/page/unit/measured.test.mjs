@@ -48,8 +48,8 @@ test("the largest difference from the time before is first, and small ones are l
   assert.deepEqual(
     found.map((each) => [each.text, each.before, each.now]),
     [
-      ["fsync p99, node 1", 7, 200],
-      ["fsync p99, node 2", 7, 60],
+      ["typical fsync p99, node 1", 7, 200],
+      ["typical fsync p99, node 2", 7, 60],
     ],
   );
 });

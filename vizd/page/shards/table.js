@@ -34,7 +34,7 @@ const LEAST_ROWS_IN_VIEW = 3;
 /** In pixels, the margins above the rows and below the note. */
 const MARGINS = 6 + 12;
 /** The headings that differ from the name of their column. */
-const TITLES = { fsync: "fsync p99", load: "reads + writes/s" };
+const TITLES = { fsync: "fsync p99", stalls: "stall reports", load: "reads + writes/s" };
 /** The first click on these columns puts the lowest value first, and on the others the highest or worst. */
 const RISING_COLUMNS = ["shard", "leader", "replicas"];
 

@@ -126,16 +126,18 @@ function formatValue(value) {
   return formatCount(Math.round(value));
 }
 
+const medianPercent = (ratios) => median(ratios) * 100;
+
 /**
  * What is compared for each node. `typical` makes one value of a column. `noise` is added to both values before they
  * are compared, so that small differences of small values do not count.
  */
 const NODE_MEASURES = [
-  { title: "fsync p99", field: "fsync_p99", typical: median, noise: 20, unit: "ms" },
-  { title: "write pressure", field: "pressure", typical: (ratios) => median(ratios) * 100, noise: 10, unit: "%" },
+  { title: "typical fsync p99", field: "fsync_p99", typical: median, noise: 20, unit: "ms" },
+  { title: "typical write pressure", field: "pressure", typical: medianPercent, noise: 10, unit: "%" },
   { title: "requests", field: "requests", typical: mean, noise: 5, unit: "a second" },
   { title: "failed requests", field: "requests_failed", typical: mean, noise: 1, unit: "a second" },
-  { title: "mean latency", field: "request_mean_ms", typical: median, noise: 10, unit: "ms" },
+  { title: "typical mean latency", field: "request_mean_ms", typical: median, noise: 10, unit: "ms" },
 ];
 const EVENT_RATE_NOISE = 5;
 /** A difference is shown if one value is at least this many times the other. */

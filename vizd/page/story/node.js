@@ -77,13 +77,15 @@ class OneNode {
 
   /** The measures of the part of the window that is before `at`. */
   #drawMeasures(node, at) {
-    const { store, time, plotWidth, incidentsThen } = this.page;
+    const { store, time, plotWidth, incidentsThen, oldestAt } = this.page;
     const [from] = time.range(plotWidth);
     const valuesOf = (field) => store.series.values(node.id, field, from, at);
     drawRows(this.disk.body, [...probeRows(node, valuesOf, incidentsThen), ...engineRows(node, valuesOf)]);
     drawRows(this.requests.body, requestRows(valuesOf));
+    // The window of a young daemon starts before its log.
+    const dataFrom = Math.max(from, oldestAt ?? from);
     // The half second rounds the duration, which would otherwise be truncated.
-    const span = `last ${formatDuration(at - from + 500)}`;
+    const span = `last ${formatDuration(at - dataFrom + 500)}`;
     setText(this.requests.note, span);
     setText(this.disk.note, span);
     setHidden(this.requests.root, !valuesOf("requests").length);
@@ -132,7 +134,7 @@ function engineRows(node, valuesOf) {
   if (node.limit !== undefined) pressure += `, limit ${formatPercent(node.limit * 100)}`;
   return [
     { name: "slowest fsync", value: formatMs(Math.max(...valuesOf("max"))) },
-    { name: "write pressure: writes among all operations", value: pressure, isBad: node.isPressed },
+    { name: "latest write pressure: writes among all operations", value: pressure, isBad: node.isPressed },
   ];
 }
 

@@ -80,9 +80,12 @@ function storageLines({ fsync_p99_ms: p99, stalls, pressure }, storage, fsyncLim
   lines.push({ name: "fsync p99 of this shard", value: formatMs(p99), isBad: p99 > fsyncLimitMs });
   // One stall in the lanes can have hundreds of reports.
   if (stalls) lines.push({ name: "reports of write stalls", value: formatCount(stalls), isBad: true });
-  if (typeof pressure === "number") lines.push({ name: "write pressure", value: formatPercent(pressure * 100) });
+  if (typeof pressure === "number") {
+    lines.push({ name: "highest write pressure", value: formatPercent(pressure * 100) });
+  }
   for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) {
-    if (heat >= HOT) lines.push({ name: `hot keys: level ${level}, slot ${slot}`, value: formatPercent(heat * 100) });
+    const name = `latest hot keys: level ${level}, slot ${slot}`;
+    if (heat >= HOT) lines.push({ name, value: formatPercent(heat * 100) });
   }
   return lines;
 }

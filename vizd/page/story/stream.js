@@ -48,9 +48,8 @@ export class Stream {
     const stepsWithData = steps.filter((step) => series.count(step) >= 0);
     const ratesOf = (type) => stepsWithData.map((step) => (series.count(step, [type]) / series.stepMs) * 1_000);
     const rows = TYPES.map((type) => ({ type, rates: ratesOf(type) })).filter(({ rates }) => rates.some(Boolean));
-    const spanS = Math.round((stepsWithData.length * series.stepMs) / 1_000);
     setHidden(this.types.root, !stepsWithData.length);
-    setText(this.types.note, spanS > 60 ? `last ${Math.round(spanS / 60)} min` : `last ${spanS} s`);
+    setText(this.types.note, spansText(stepsWithData.length, series.stepMs, rows.length > 0));
     setText(this.none, rows.length ? "" : "No node has sent an event in this time.");
     const width = Math.min(MAX_PLOT_WIDTH, sizes.storyWidth - BESIDE_PLOT);
     const createRow = (current) => this.#createButton(current, ["span.text", "canvas", "b"]);
@@ -86,4 +85,13 @@ export class Stream {
     const open = () => this.page.openEvents({ text: current().type, hasGauges: true });
     return onClick(element("button", children), open);
   }
+}
+
+/** The times that the plots and the rates cover, if `stepCount` steps have data: `plot 48 s, mean of 10 s`. */
+export function spansText(stepCount, stepMs, hasRates) {
+  const plotS = Math.round((stepCount * stepMs) / 1_000);
+  const plotText = plotS > 60 ? `${Math.round(plotS / 60)} min` : `${plotS} s`;
+  if (!hasRates) return `last ${plotText}`;
+  const rateS = (Math.min(stepCount, RATE_STEPS) * stepMs) / 1_000;
+  return `plot ${plotText}, mean of ${rateS} s`;
 }
