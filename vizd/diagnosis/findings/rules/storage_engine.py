@@ -65,7 +65,9 @@ class StallWithoutCompaction(NodeRule):
     limitations = (
         "The daemon misses a running compaction that began before the start of its log and reports no progress. A"
         f" compaction counts as not running if nothing was reported about it for {duration_text(_COMPACTION_LASTS_MS)}."
-        " The cause of a stall is not known if level 0 has few files."
+        " The cause of a stall is not known if level 0 has few files. The finding can open after a short stall,"
+        f" because a report counts for {duration_text(STALL_LASTS_MS)}, and NoriKV reports a stall only when a client"
+        " writes."
     )
     kinds = ("Lsm.L0Stall",)
     inputs = ("Lsm.L0Stall", "Lsm.FlushTriggered", "Lsm.FlushStart", "Lsm.FlushComplete", "Lsm.WritePressureUpdate")
