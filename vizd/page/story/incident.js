@@ -89,7 +89,7 @@ export class IncidentStory {
     const lengthMs = (end ?? this.page.time.now) - from;
     const hasDates = lengthMs >= DAY_MS;
     const hasZone = !this.#isNarrow;
-    setAttribute(note, "data-dates", hasDates);
+    setAttribute(note, "data-wraps", hasDates);
     if (hasDates) setPieces(note, ...spanWithDates(from, end, hasZone));
     else setPieces(note, spanWithoutDates(from, end, hasZone));
   }

@@ -29,6 +29,7 @@ export class Stream {
   constructor(/** @type {Page} */ page, parent) {
     this.page = page;
     this.types = part(parent, "Events by type");
+    setAttribute(this.types.note, "data-wraps", true);
     this.typeRows = add(this.types.body, "div.types");
     this.none = add(this.types.body, "p");
     this.newest = part(parent, "Newest events", "one of each kind");
