@@ -212,3 +212,11 @@ class LoadTests(SynchronousTestCase):
         self.cluster.send(self.cluster.election(4, shard=0, term=1))
         self.serve(31, {2: 0, 3: 0, 4: 400})
         self.assertTrueLoad()
+
+    def test_reads_do_not_fall_if_the_replica_of_the_leader_moves_to_a_new_node(self) -> None:
+        self.serve(61, {1: 400, 2: 0, 3: 0})
+        self.cluster.start(4)
+        self.cluster.replace_leader(1, 4)
+        self.serve(31, {2: 0, 3: 0, 4: 400})
+        self.assertEqual(self.cluster.statuses.shards[0].replicas, (2, 3, 4))
+        self.assertTrueLoad()

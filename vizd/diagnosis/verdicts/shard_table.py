@@ -218,10 +218,7 @@ class ShardTable:
 
     def _row(self, status: ShardStatus, storage: ShardStorage) -> dict[str, Any]:
         measured = storage.replicas.get(status.shard, {})
-        # After a failover, the others serve the reads of an absent replica, which must not count twice. Without one,
-        # the replica has probably served its reads as before, and only the daemon has not seen them.
-        has_new_leader = status.shard in self._with_new_leader
-        served_seconds = storage.seconds_counted_by(status.replicas) if has_new_leader else set()
+        served_seconds = self._seconds_served_by_others(status, storage)
         replicas = [self._replica_fields(node, measured, storage, served_seconds) for node in status.replicas]
         known_reads = [replica["reads_per_s"] for replica in replicas if replica["reads_per_s"] is not None]
         known_stalls = [replica["stalls"] for replica in replicas if replica["stalls"] is not None]
@@ -236,6 +233,17 @@ class ShardTable:
             "writes_per_s": _highest(replica["writes_per_s"] for replica in replicas),
             "replicas": replicas,
         }
+
+    def _seconds_served_by_others(self, status: ShardStatus, storage: ShardStorage) -> set[int]:
+        """Return the seconds in which the other replicas of a row have counted the reads of any absent one."""
+        if status.shard not in self._with_new_leader:
+            # An absent replica has probably served its reads as before, and only the daemon has not seen them.
+            return set()
+        measured = storage.replicas.get(status.shard, {})
+        if any(replica.reads for node, replica in measured.items() if node not in status.replicas):
+            # The row lacks the reads of a replica that has moved away. The rate of its successor stands in for them.
+            return set()
+        return storage.seconds_counted_by(status.replicas)
 
     def _replica_fields(
         self, node: int, measured: Mapping[int, _Replica], storage: ShardStorage, served_seconds: Set[int]
