@@ -90,13 +90,13 @@ test("the pressure nearest to its limit is that of the highest engine, also betw
 const fallsAt20s = (at) => (at < 20_000 ? 0.875 : 0.125);
 
 test("a peak of pressure is nearest to the limit for 12 s, together with its stall", () => {
-  const shownAt = (now) => {
+  const shownAt = (now, ageMs = 0) => {
     const store = storeAt(now, 1_000, "pressure", fallsAt20s);
     store.writePressure.take({ spans: [stallSpan(0, 18_000, 19_500)], merged: [] });
-    return nearestOf(store, now);
+    return nearestOf(store, now + ageMs);
   };
   assert.equal(shownAt(31_900).pressure, 0.875);
-  assert.ok(shownAt(31_900).stall);
+  assert.ok(shownAt(31_900, 2_000).stall);
   assert.equal(shownAt(32_000).pressure, 0.125);
 });
 
@@ -154,6 +154,7 @@ test("after an idle period, the open one names the busiest shard", () => {
 test("the rates of events are labelled with their own time, which is at most that of their plots", () => {
   assert.equal(spansText(48, 1_000, true), "plot 48 s, mean of 10 s");
   assert.equal(spansText(7, 1_000, true), "plot 7 s, mean of 7 s");
+  assert.equal(spansText(8, 10_000, true), "plot 80 s, mean of 80 s");
   assert.equal(spansText(60, 10_000, true), "plot 10 min, mean of 100 s");
   assert.equal(spansText(48, 1_000, false), "last 48 s");
 });

@@ -168,11 +168,10 @@ export class Series {
     return isYoung && before > last ? before : last;
   }
 
-  /** The highest value in the steps that overlap the last `spanMs` of the data up to `at`; 0: none. */
-  recentPeak(node, field, at, spanMs) {
+  /** The start of the first step that overlaps the last `spanMs` of the data up to `at`. */
+  startOfLast(spanMs, at) {
     const from = Math.min(at, this.#requestedAt) - spanMs;
-    const firstStepStart = from - (from % this.stepMs);
-    return Math.max(0, ...this.values(node, field, firstStepStart, at));
+    return Math.floor(from / this.stepMs) * this.stepMs;
   }
 
   /** For how long a node has had no fsync at `at`, in whole steps; NaN if it has had none in the steps before. */

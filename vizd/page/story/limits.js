@@ -50,12 +50,11 @@ export class Limits {
 
 /** `{label, pressure, limit, stall}` of the node whose recent peak of pressure is nearest to its limit; or undefined. */
 export function nearestPressure(nodes, /** @type {Store} */ { series, writePressure }, at) {
+  const from = series.startOfLast(PRESSURE_SPAN_MS, at);
   const peaks = nodes.map(({ id, label, limit, pressure: latest }) => {
-    const peak = series.recentPeak(id, "pressure", at, PRESSURE_SPAN_MS);
     // The latest value can be older than the span. If it is NaN, as for a dead node, so is the result.
-    const pressure = Math.max(latest, peak);
-    // The first step of the peak starts before the span.
-    const stall = writePressure.stall(id, at, PRESSURE_SPAN_MS + series.stepMs);
+    const pressure = Math.max(latest, ...series.values(id, "pressure", from, at));
+    const stall = writePressure.stall(id, at, at - from);
     return { label, pressure, limit, stall };
   });
   return highest(peaks, ({ pressure, limit }) => pressure / limit);

@@ -91,7 +91,8 @@ export class Stream {
 /** The times that the plots and the rates cover, if `stepCount` steps have data: `plot 48 s, mean of 10 s`. */
 export function spansText(stepCount, stepMs, hasRates) {
   const plotS = Math.round((stepCount * stepMs) / 1_000);
-  const plotText = plotS > 60 ? `${Math.round(plotS / 60)} min` : `${plotS} s`;
+  // Rounded to one minute, the time of the plots could seem shorter than that of the rates.
+  const plotText = plotS >= 120 ? `${Math.round(plotS / 60)} min` : `${plotS} s`;
   if (!hasRates) return `last ${plotText}`;
   const rateS = (Math.min(stepCount, RATE_STEPS) * stepMs) / 1_000;
   return `plot ${plotText}, mean of ${rateS} s`;
