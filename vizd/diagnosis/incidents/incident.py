@@ -6,7 +6,7 @@ here. Times are those of the log.
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.eventlog.window import Position
@@ -18,6 +18,7 @@ __all__ = [
     "SIMULATION_FORGOTTEN",
     "Advice",
     "Change",
+    "CriticalProblem",
     "Effect",
     "Headline",
     "Impact",
@@ -123,6 +124,17 @@ class Impact:
         return self.may_have_failed_writes and not (self.has_failed_writes or self.shards)
 
 
+class CriticalProblem(NamedTuple):
+    """What notifications need to know about a critical problem. ``Traits`` describes the two flags.
+
+    :ivar node: the node that it is about; ``None`` if it is about a shard, or about the whole cluster.
+    """
+
+    node: int | None
+    is_forecast: bool
+    may_lose_data: bool
+
+
 @dataclass(frozen=True, slots=True)
 class Headline:
     """What the summary needs to know about an incident. Clients do not receive it.
@@ -146,6 +158,7 @@ class Headline:
     :ivar cut_nodes: the nodes that ``clause`` is about, if all of them are partitioned.
     :ivar past_clause: replaces a held ``clause`` when one of ``cut_nodes`` is back.
     :ivar looping_nodes: the nodes that are in a restart loop, whether or not they run now.
+    :ivar critical_problems: those that last, equal ones once; ``None`` if an older daemon has stored the incident.
     """
 
     clause: str = ""
@@ -167,6 +180,7 @@ class Headline:
     cut_nodes: tuple[int, ...] = ()
     past_clause: str = ""
     looping_nodes: tuple[int, ...] = ()
+    critical_problems: tuple[CriticalProblem, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,8 @@
 These modules decide what is sent, and when. They have no clock and no I/O.
 
 - ``schedule`` follows the incidents. ``inputs`` defines what else it needs to know.
-- ``notice`` keeps the text about one incident, and ``stake`` how bad the incident is.
+- ``notice`` keeps the text about one incident, and ``stake`` how bad the incident is. ``relapse`` detects
+  that it is critical again after a long calm.
 - ``outbox`` compares this with what one receiver has confirmed, and ``message`` puts the difference into words.
 - ``pace`` limits the number of messages to a receiver.
 

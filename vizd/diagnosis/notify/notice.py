@@ -4,13 +4,14 @@ Such a ``Notice`` is stored, so it outlasts the incident in the log.
 """
 
 import hashlib
-from collections.abc import Set
 from datetime import UTC, datetime
 
 import msgspec
 
-from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.incident import Impact, Incident
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
+from vizd.diagnosis.notify.inputs import Situation
+from vizd.diagnosis.notify.relapse import Danger, RelapseDetector
 from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, Outage, Stake, level_of
 from vizd.diagnosis.verdicts.phrases import duration_text
 
@@ -67,9 +68,10 @@ class Notice(msgspec.Struct):
     :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
     :ivar is_only_possible: see ``Impact``.
     :ivar is_forecast: see ``Stake``.
-    :ivar deaths: see ``Stake``.
+    :ivar setbacks: see ``Stake``.
     :ivar reported_nodes: the nodes whose failure is no news, each with the time of its return, or ``None`` while it is
         away. It is ``None`` itself until ``follow_nodes`` has seen the incident critical.
+    :ivar relapses: decides when a critical problem is news again.
     """
 
     id: str
@@ -89,8 +91,9 @@ class Notice(msgspec.Struct):
     is_only_possible: bool = False
     is_forecast: bool = False
     advice: list[str] = []
-    deaths: int = 0
+    setbacks: int = msgspec.field(default=0, name="deaths")
     reported_nodes: dict[int, float | None] | None = None
+    relapses: RelapseDetector = msgspec.field(default_factory=RelapseDetector)
 
     @property
     def incident_id(self) -> str:
@@ -101,12 +104,22 @@ class Notice(msgspec.Struct):
     def stake(self) -> Stake:
         """What each receiver should know."""
         shards = 0 if self.level == ENDED else self.outage.shards
-        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data, self.is_forecast, self.deaths)
+        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data, self.is_forecast, self.setbacks)
 
     @property
     def has_recovered(self) -> bool:
         """Whether it has ended because its problems are known to be over. Lost data does not come back."""
         return self.level == ENDED and not (self.is_lost or self.has_timed_out or self.may_have_lost_data)
+
+    @property
+    def has_paged(self) -> bool:
+        """Whether it was sent to a receiver as critical."""
+        return any(knowledge.attempted.level >= CRITICAL for knowledge in self.knowledge.values())
+
+    @property
+    def highest_danger(self) -> Danger:
+        """The worst that a critical incident has been so far."""
+        return Danger.FORECAST if self.is_forecast else Danger.HARM
 
     def known_by(self, receiver_key: str) -> Knowledge:
         """Return what a receiver knows, as an object that the caller may change. The first call creates it."""
@@ -122,17 +135,17 @@ class Notice(msgspec.Struct):
         # All other keys stay those of earlier releases, whose alerts may be open.
         if self.is_forecast:
             identity.append("forecast")
-        if self.deaths:
-            identity.append(self.deaths)
+        if self.setbacks:
+            identity.append(self.setbacks)
         digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
         return f"norikv-vizd-{digest[:20]}"
 
     def update(self, incident: Incident, now_s: float, log_ms: int = 0) -> None:
         """Process a new version of the incident. ``log_ms`` is the time of the log at ``now_s``; 0: not known."""
         impact = incident.impact
-        # An incident that has done harm never becomes a forecast again.
-        may_be_forecast = self.is_forecast or self.level < CRITICAL
-        self.is_forecast = impact.is_forecast and may_be_forecast
+        # After a long calm, ``follow_relapse`` decides whether harm counts, because that depends on the silences.
+        if not self.relapses.awaits_relapse:
+            self._update_forecast(impact)
         if incident.open:
             self.level = max(self.level, level_of(incident.severity))
         else:
@@ -156,10 +169,30 @@ class Notice(msgspec.Struct):
         self.lines = [*_impact_lines(incident), _time_line(incident)]
         self.advice = _advice_lines(incident)
 
-    def follow_nodes(self, incident: Incident, now_s: float, silenced: Set[int]) -> None:
+    def _update_forecast(self, impact: Impact) -> None:
+        if self.is_forecast and not impact.is_forecast:
+            # This change of the stake reports the harm, so ``relapses`` must not report it again.
+            self.relapses.reported = Danger.HARM
+        # An incident that has done harm never becomes a forecast again. After a relapse, ``relapses`` takes this role.
+        may_be_forecast = self.is_forecast or self.level < CRITICAL
+        self.is_forecast = impact.is_forecast and may_be_forecast
+
+    def follow_relapse(self, incident: Incident, now_s: float, situation: Situation) -> None:
+        """Raise the stake at a relapse. Call it before ``follow_nodes``, which notes the nodes in that message."""
+        if self.level != CRITICAL:
+            return
+        if self.relapses.follow(incident, now_s, situation, has_outage=self.outage.current > 0):
+            # ``update`` has left this out during the calm. Any later, it would cause a second message.
+            self.is_forecast = self.is_forecast and incident.impact.is_forecast
+            self._add_setback(now_s)
+
+    def follow_nodes(self, incident: Incident, now_s: float, situation: Situation) -> None:
         """Raise the stake if a node is down that no message has named, unless an operator has silenced it."""
         away = incident.headline.away_nodes
         if away is None or self.level != CRITICAL:
+            return
+        # This death would be a relapse, which counts only if it outlasts the silence.
+        if situation.is_silenced and self.relapses.awaits_relapse:
             return
         looping = incident.headline.looping_nodes
         named = (*away, *looping)
@@ -171,16 +204,19 @@ class Notice(msgspec.Struct):
             same_fault_s = _BACK_FROM_LOOP_S if node in looping else _BACK_S
             if back_s is None or now_s - back_s < same_fault_s:
                 reported[node] = back_s
-        unreported = set(named) - reported.keys() - silenced
+        unreported = set(named) - reported.keys() - situation.silenced_nodes
         if unreported.intersection(incident.headline.down_nodes):
-            self.deaths += 1
-            self.held_s = self.held_s or now_s
-            # This message also reports the stop that lasts, which must not page again when it has become long.
-            self.outage.reported_s = now_s
+            self._add_setback(now_s)
         # The next message names all that are away, so nodes that fail together page once.
         if unreported and self.held_s is not None:
             reported |= dict.fromkeys(unreported)
         self.reported_nodes = reported
+
+    def _add_setback(self, now_s: float) -> None:
+        self.setbacks += 1
+        self.held_s = self.held_s or now_s
+        # This message also reports the stop that lasts, which must not page again when it has become long.
+        self.outage.reported_s = now_s
 
     def end_as_lost(self, now_s: float) -> None:
         """End it, because the log does not have the incident any more."""
@@ -207,6 +243,7 @@ class Notice(msgspec.Struct):
     def include(self, part: "Notice", shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
         stake = self.stake.merged_with(part.stake, shared_shards)
+        self.relapses = _merged_relapses(self, part)
         # The times of the stops continue from the larger outage.
         if part.outage.shards > self.outage.shards:
             self.outage = part.outage
@@ -215,11 +252,26 @@ class Notice(msgspec.Struct):
         self.level = stake.level
         self.may_have_lost_data = stake.may_have_lost_data
         self.is_forecast = stake.is_forecast
-        self.deaths = stake.deaths
+        self.setbacks = stake.setbacks
         if part.reported_nodes is not None:
             self.reported_nodes = part.reported_nodes | (self.reported_nodes or {})
         for receiver_key, knowledge in part.knowledge.items():
             self.known_by(receiver_key).merge(knowledge, shared_shards)
+
+
+def _merged_relapses(*notices: Notice) -> RelapseDetector:
+    """Return the detector for incidents that become one."""
+    # The problems of an incident that has not paged yet can be the relapse of one that has.
+    paged = [notice for notice in notices if notice.has_paged]
+    if not paged:
+        return RelapseDetector()
+    calms_s = [notice.relapses.calm_since_s for notice in paged if notice.relapses.calm_since_s is not None]
+    calm_since_s = max(calms_s) if len(calms_s) == len(paged) else None
+    if all(notice.relapses.reported is Danger.HARM for notice in paged):
+        return RelapseDetector(calm_since_s)
+    # The whole may have done harm before its calm, so that ``is_forecast`` of a part gets lost.
+    reported = max(min(notice.relapses.reported, notice.highest_danger) for notice in paged)
+    return RelapseDetector(calm_since_s, reported)
 
 
 def _impact_lines(incident: Incident) -> list[str]:

@@ -8,6 +8,7 @@ There is no clock and no I/O here. Times are seconds since the Unix epoch, of a 
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
+from copy import copy
 
 import msgspec
 
@@ -238,6 +239,7 @@ class Schedule:
         for notice in list(self._state.notices.values()):
             if notice.id in self._versions:
                 self._advance_outage(notice, self._versions[notice.id])
+                self._advance_relapse(notice, self._versions[notice.id])
                 self._advance_nodes(notice, self._versions[notice.id])
             for outbox in self._outboxes.values():
                 outbox.update_muting(notice, situation)
@@ -297,9 +299,19 @@ class Schedule:
         troubled |= self._situation.find_troubled(incident.nodes)
         return troubled.union(incident.shards)
 
+    def _advance_relapse(self, notice: Notice, incident: Incident) -> None:
+        # A daemon that takes over may still read the time before a calm. The problems of that time are no relapse.
+        is_behind = not self._has_caught_up and 0 < self._situation.log_ms < self._stored_ms
+        if is_behind:
+            return
+        before = copy(notice.relapses)
+        notice.follow_relapse(incident, self.now_s, self._situation)
+        if notice.relapses != before:
+            self._note_change()
+
     def _advance_nodes(self, notice: Notice, incident: Incident) -> None:
         before = notice.reported_nodes
-        notice.follow_nodes(incident, self.now_s, self._situation.silenced_nodes)
+        notice.follow_nodes(incident, self.now_s, self._situation)
         if notice.reported_nodes != before:
             self._note_change()
 

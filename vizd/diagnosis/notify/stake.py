@@ -1,4 +1,4 @@
-"""How much is at stake in an incident: its severity, the shards without writes, deaths, and a possible loss of data.
+"""How much is at stake in an incident: its severity, the shards without writes, setbacks, and a possible loss of data.
 
 A receiver gets a message for each change of the ``Stake``. The real number of shards without writes changes too often
 for that. So ``Outage`` debounces it: the stake rises when writes stop or the number doubles, and falls when the number
@@ -53,7 +53,8 @@ class Stake(msgspec.Struct, frozen=True):
     :ivar shards: how many shards take no writes, or are at risk.
     :ivar stops: how often it was reported that writes have stopped, or that the outage has doubled.
     :ivar is_forecast: it is critical only for a harm that is foreseen.
-    :ivar deaths: how often a further node has died or gone missing since it became critical.
+    :ivar setbacks: grows when a further node dies or goes missing after it became critical, and at a relapse. It is
+        stored as ``deaths``. An older daemon would drop another field, and a later alert would then reuse an open key.
     """
 
     level: int = 0
@@ -61,12 +62,12 @@ class Stake(msgspec.Struct, frozen=True):
     stops: int = 0
     may_have_lost_data: bool = False
     is_forecast: bool = False
-    deaths: int = 0
+    setbacks: int = msgspec.field(default=0, name="deaths")
 
     def is_worse_than(self, known: "Stake") -> bool:
         """Return whether somebody who knows the other stake has to be alerted."""
         has_come_true = known.is_forecast and not self.is_forecast
-        has_grown = self.level > known.level or self.deaths > known.deaths
+        has_grown = self.level > known.level or self.setbacks > known.setbacks
         return self.level != ENDED and (has_grown or has_come_true or self.harms_users_more_than(known))
 
     def harms_users_more_than(self, known: "Stake") -> bool:
@@ -82,7 +83,7 @@ class Stake(msgspec.Struct, frozen=True):
             stops=self.stops + other.stops,
             may_have_lost_data=self.may_have_lost_data or other.may_have_lost_data,
             is_forecast={each.is_forecast for each in (self, other) if each.level >= CRITICAL} == {True},
-            deaths=self.deaths + other.deaths,
+            setbacks=self.setbacks + other.setbacks,
         )
 
 

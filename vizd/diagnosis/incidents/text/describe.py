@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from vizd.diagnosis.findings.case import OVER
-from vizd.diagnosis.incidents.incident import Advice, Effect, Headline, Impact, Incident
+from vizd.diagnosis.incidents.incident import Advice, CriticalProblem, Effect, Headline, Impact, Incident
 from vizd.diagnosis.incidents.text.advice import past_advice, present_advice
 from vizd.diagnosis.incidents.text.affected import AffectedShards
 from vizd.diagnosis.incidents.text.cause import Cause, main_absences, past_cause, present_cause
@@ -20,7 +20,15 @@ from vizd.diagnosis.incidents.text.steps import steps_of
 from vizd.diagnosis.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
 from vizd.diagnosis.incidents.tracking.absence import EXPIRED, Absence
 from vizd.diagnosis.incidents.tracking.impact import impact_clauses, impact_of
-from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
+from vizd.diagnosis.incidents.tracking.problem import (
+    CRITICAL,
+    RULES_BY_NAME,
+    Problem,
+    cause_of,
+    nodes_of,
+    shards_of,
+    worst,
+)
 from vizd.diagnosis.incidents.tracking.record import Measured, Record
 from vizd.diagnosis.incidents.tracking.related import NOTICED_LATE_MS
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -172,6 +180,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         looping_nodes=tuple(sorted(looping)),
         cut_nodes=tuple(absence.node for absence in text.absences if text.past_title),
         past_clause=text.past_title,
+        critical_problems=_critical_problems(lasting),
     )
     return _Parts(
         cause=rule,
@@ -184,6 +193,12 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         measured=current_changes(record.measured, cluster),
         effects=effects_of(cluster, affected, lasting, text.sides),
     )
+
+
+def _critical_problems(lasting: Sequence[Problem]) -> tuple[CriticalProblem, ...]:
+    critical = (problem for problem in lasting if problem.rule_class.severity == CRITICAL)
+    described = (CriticalProblem(each.node, each.traits.is_forecast, each.traits.may_lose_data) for each in critical)
+    return tuple(dict.fromkeys(described))
 
 
 def _hold_ms(absences: Sequence[Absence], text: Text) -> int:
@@ -282,6 +297,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         is_notable=text.is_notable,
         has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
         away_nodes=(),
+        critical_problems=(),
     )
     check = past_advice(cluster, cause.rule, cause.problems, text.absences)
     advice = (Advice(unopened), check) if unopened else (check,)
