@@ -93,6 +93,18 @@ class ReportTests(SynchronousTestCase):
         self.assertIn("| 7 events of node 1 had been lost. |", text)
         self.assertEqual(text, only_report(self.long_outage(3_600_000)))
 
+    def test_it_lists_the_loss_that_has_opened_the_incident_and_no_other_gap_that_ends_there(self) -> None:
+        cluster = ScriptedCluster()
+        cluster.close(2, end=INTERRUPTED)
+        cluster.wait(1)
+        cluster.send(marks=[cluster.mark(2, connected=True, lost=17)])
+        for wait_s in (1, 120):
+            cluster.wait(wait_s)
+            incident = cluster.incidents.get(cluster.one().id)
+            rows = report(incident).partition("| events are missing because |")[2].split("\n\n")[0].splitlines()[2:]
+            self.assertEqual([row.split("|")[3] for row in rows], [" 17 events of node 2 had been lost. "])
+        self.assertFalse(incident.open)
+
     def test_an_unknown_end_of_a_stream_is_no_loss_of_events(self) -> None:
         cluster = LoggedCluster()
         cluster.connect(1, 2, 3)

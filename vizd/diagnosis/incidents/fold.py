@@ -315,7 +315,7 @@ class Incidents:
         if record is None:
             return self._store.newest.get(incident_id)
         incident = self._descriptions.incident(record).as_of(self._time.now_ms)
-        return replace(incident, observation=self._observer.observation(incident.from_ms, incident.to_ms))
+        return replace(incident, observation=self._observer.observation(incident))
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""

@@ -86,7 +86,7 @@ class VersionWriter:
 
     def _add_last_version(self, incident: Incident, at_ms: int) -> None:
         self._descriptions.drop_incident(incident.id)
-        observation = self._observer.observation(incident.from_ms, incident.to_ms)
+        observation = self._observer.observation(incident)
         self._add_version(replace(incident, observation=observation), at_ms)
 
     def write_merged(self, merge: Merge) -> None:

@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from vizd.diagnosis.findings.fold import Insight
-from vizd.diagnosis.incidents.incident import NodeVersion, Observation, Unseen
+from vizd.diagnosis.incidents.incident import Incident, NodeVersion, Observation, Unseen
 from vizd.diagnosis.incidents.spans import earliest
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.status import ENDED, NEVER_OPENED, TALKING, NodeStatus
@@ -205,10 +205,11 @@ class Observer:
 
     # Describing.
 
-    def observation(self, from_ms: int, to_ms: int | None) -> Observation:
-        """Return what the daemon knew between two times; ``to_ms`` is ``None`` for the present."""
-        versions = self._node_versions(from_ms, to_ms)
-        groups = _group_spots(self._spots_between(from_ms, to_ms))
+    def observation(self, incident: Incident) -> Observation:
+        """Return what the daemon knew during an incident; for an open one, until the present."""
+        from_ms = incident.from_ms
+        versions = self._node_versions(from_ms, incident.to_ms)
+        groups = _group_spots(self._spots_during(incident))
         has_too_many_rows = len(versions) > _MAX_ROWS or len(groups) > _MAX_ROWS
         first_ms = self.state.first_ms
         is_log_new = from_ms - first_ms < _JUST_BEFORE_MS and not self.simulation_end_ms
@@ -235,12 +236,17 @@ class Observer:
                 nodes_by_versions.setdefault(versions, []).append(node)
         return [NodeVersion(members.labels.text(nodes), versions) for versions, nodes in nodes_by_versions.items()]
 
-    def _spots_between(self, from_ms: int, to_ms: int | None) -> Iterator[_BlindSpot]:
-        """Yield the parts of the blind spots that are in this time."""
+    def _spots_during(self, incident: Incident) -> Iterator[_BlindSpot]:
+        """Yield the parts of the blind spots that are in the time of an incident, and a loss that has opened it."""
         state = self.state
+        from_ms = incident.from_ms
+        to_ms = incident.to_ms
         last_ms = to_ms or self._cluster.time.now_ms
         for spot in (*state.ended, *state.losses.values(), *state.lasting.values()):
-            if spot.from_ms < last_ms and (spot.to_ms is None or spot.to_ms > from_ms):
+            overlaps = spot.from_ms < last_ms and (spot.to_ms is None or spot.to_ms > from_ms)
+            # The incident about a loss starts at the end of the window that reports it, where the loss ends.
+            has_opened_it = spot.kind == _LOST and spot.to_ms == from_ms and spot.node in incident.nodes
+            if overlaps or has_opened_it:
                 yield replace(spot, from_ms=max(spot.from_ms, from_ms), to_ms=earliest(spot.to_ms, to_ms))
 
     def _describe_group(self, spots: Sequence[_BlindSpot]) -> Unseen:
