@@ -220,3 +220,13 @@ class LoadTests(SynchronousTestCase):
         self.serve(31, {2: 0, 3: 0, 4: 400})
         self.assertEqual(self.cluster.statuses.shards[0].replicas, (2, 3, 4))
         self.assertTrueLoad()
+
+    def test_the_seconds_before_the_first_connection_of_a_node_do_not_count_as_zero(self) -> None:
+        cluster = self.cluster = ServedCluster(shards=0)
+        # After a start without a log, each node restates the last election that it has won.
+        cluster.send(cluster.election(2, shard=0, term=1, age_ms=600_000))
+        self.serve(10, {1: 0, 2: 0})
+        cluster.start(4)
+        cluster.send(cluster.election(4, shard=0, term=2, age_ms=300_000))
+        self.serve(40, {1: 0, 2: 0, 4: 400})
+        self.assertTrueLoad()

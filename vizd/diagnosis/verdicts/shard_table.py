@@ -94,7 +94,10 @@ class ShardStorage:
         self._coverage = coverage
         self._counted_seconds: dict[int, set[int]] = {}
         self._absent_seconds: dict[int, set[int]] = {}
-        """For the same nodes, the seconds in which they had no stream."""
+        """For the same nodes, the seconds in which they had no stream, from their first connection on.
+
+        The time before says nothing: after a start without a log, restated elections look like a failover.
+        """
 
     def add_window(self, window: Window) -> None:
         """Add the events of a window. Only those with a heat, a write pressure or counters are decoded."""
@@ -124,7 +127,7 @@ class ShardStorage:
             statuses = self._coverage.step_statuses(node, self.from_ms, 1_000, (self.to_ms - self.from_ms) // 1_000)
             complete = {index for index, status in enumerate(statuses) if status == COMPLETE}
             self._counted_seconds[node] = complete - self._coverage.late_steps(node, self.from_ms, self.to_ms, 1_000)
-            absent = {index for index, status in enumerate(statuses) if status in (DISCONNECTED, None)}
+            absent = {index for index, status in enumerate(statuses) if status == DISCONNECTED}
             self._absent_seconds[node] = absent
         return self._counted_seconds[node]
 
