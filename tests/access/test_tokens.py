@@ -1,7 +1,10 @@
 """Tests of ``vizd.access.tokens``."""
 
 import os
+import random
+import string
 import threading
+import uuid
 from pathlib import Path
 
 from hypothesis import strategies as st
@@ -13,6 +16,9 @@ from tests.support.log_lines import logged
 from tests.support.search import given
 from vizd.access.tokens import LOG_EVERY_S, MAX_FILE_BYTES, MAX_TOKENS, TokenFile
 from vizd.client.credentials import first_token
+
+RANDOM_TOKEN = b"q7Zk2_VxR9mLc4Tw-hB1yN"
+"""It has just the length that causes no warning."""
 
 
 class Case(SynchronousTestCase):
@@ -123,8 +129,38 @@ class ChangeTests(Case):
         self.assertIsNone(tokens.problem())
 
     def test_a_short_token_causes_a_warning(self) -> None:
-        self.assertIsNone(self.file(b"# label\n" + b"x" * 22).length_warning())
-        self.assertIn("line 2 is a valid token", self.file(b"x" * 22 + b"\nlabel").length_warning())
+        self.assertEqual(list(self.file(b"# label\n" + RANDOM_TOKEN).warnings()), [])
+        [warning] = self.file(RANDOM_TOKEN + b"\nlabel").warnings()
+        self.assertIn("line 2 is a valid token of fewer than 22 characters", warning)
+
+    def test_a_heading_stays_valid_and_causes_a_warning(self) -> None:
+        for heading in (
+            "production-dashboard-tokens",
+            "PRODUCTION_DASHBOARD_TOKENS",
+            "ProductionDashboardTokens",
+            "----Tokens-for-NoriKV-on-k8s-2027----",
+            "-" * 27,
+            "-_" * 20,
+        ):
+            tokens = self.file(RANDOM_TOKEN + b"\n" + heading.encode())
+            self.assert_valid(tokens, heading)
+            warning = "line 2 is a valid token, but does not look random: use a random one, or put # before a label"
+            self.assertEqual(list(tokens.warnings()), [f"{self.path}: {warning}"])
+
+    def test_random_tokens_cause_no_warning(self) -> None:
+        chance = random.Random(1)
+        alphabets = (string.ascii_letters + string.digits + "-_", string.ascii_lowercase, "0123456789abcdef")
+        tokens = ["".join(chance.choices(alphabet, k=22)) for alphabet in alphabets for _ in range(1_000)]
+        tokens += [str(uuid.UUID(int=chance.getrandbits(128))) for _ in range(500)]
+        tokens += [f"production-dashboard-{chance.getrandbits(128):032x}" for _ in range(500)]
+        for start in range(0, len(tokens), 250):
+            content = "\n".join(tokens[start : start + 250]).encode()
+            self.assertEqual(list(self.file(content).warnings()), [])
+
+    def test_a_no_break_space_is_white_space(self) -> None:
+        tokens = self.file("\u00a0# label\none\u00a0\ntwo\u00a0# label\n".encode() + b"# not UTF-8: \xe4")
+        self.assert_valid(tokens, "one", "two", but_not=("label",))
+        self.assertEqual(first_token(self.path), "one")
 
     def test_a_change_in_place_of_the_same_length_is_detected(self) -> None:
         tokens = self.file(b"old")

@@ -15,7 +15,7 @@ import secrets
 import stat
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,7 +23,7 @@ from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.reloader import Reloadable
-from vizd.util.text_file import describe_read_error, to_utf8, without_comments
+from vizd.util.text_file import content_lines, describe_read_error, to_utf8
 
 __all__ = ["FailedTokens", "TokenFile"]
 
@@ -43,8 +43,24 @@ FAILURES_PER_S = 1.0
 MAX_BURST = 20
 """How many it may send at once. A page with an old token sends about a dozen requests before its first refusal."""
 
-_TOKEN = re.compile(rb"[A-Za-z0-9_-]+")
-_LINE_END = re.compile(rb"\r\n|\r|\n")
+_FEW_CHARACTERS = 4
+"""A token with at most this many different characters is a line of dashes, or the like."""
+_LEAST_VOWEL_SHARE = 0.25
+"""About 38 % of the letters of English words are vowels, and 19 % of random letters."""
+
+_TOKEN = re.compile(r"[A-Za-z0-9_-]+")
+_SEPARATORS = re.compile(r"[-_]+")
+_WORDS = re.compile(
+    r"""
+      (?: [A-Z]?[a-z]{1,15} | [A-Z]{1,15} )? [0-9]{0,4}   # dashboard, EU, Team2, 2027
+    | (?: [A-Z][a-z]{3,15} )+ [A-Z]{0,2}                  # DashboardTokens, NoriKV
+    | [a-z][0-9][a-z]                                     # k8s
+    """,
+    re.VERBOSE,
+)
+"""Matches a part of a heading between two separators. A random token mixes its cases and digits."""
+_VOWEL = re.compile("[aeiou]", re.IGNORECASE)
+_CONSONANTS = re.compile("[b-df-hj-np-tv-xz]{5}", re.IGNORECASE)
 _BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
 _FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
 _NO_TOKEN = f"it contains no token; {_FILE_ADVICE}"
@@ -54,10 +70,11 @@ _Stamp = tuple[int, ...]
 
 
 class _Tokens(NamedTuple):
-    """The digests of the tokens in a file, and the numbers of the lines with a short one."""
+    """The digests of the tokens in a file, and the numbers of the lines with a short one or with a heading."""
 
     digests: tuple[bytes, ...]
     short_lines: list[int]
+    heading_lines: list[int]
 
 
 class TokenFile(Reloadable):
@@ -80,16 +97,22 @@ class TokenFile(Reloadable):
             raise ValueError(_NO_TOKEN)
         self._issued_digests: tuple[bytes, ...] = ()
 
-    def length_warning(self) -> str | None:
-        """Return a warning if a token is short. It may be meant as a label, but it grants access."""
-        short_lines = self._tokens.short_lines
-        if not short_lines:
-            return None
-        others = f" (and {len(short_lines) - 1} more)" if len(short_lines) > 1 else ""
-        return (
-            f"{self.path}: line {short_lines[0]}{others} is a valid token of fewer than {SHORT_BELOW} characters:"
-            " use a longer one, or put # before a label"
-        )
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning about short tokens, and one about headings. They may be meant as labels, but grant access."""
+        if self._tokens.short_lines:
+            yield (
+                f"{self._place(self._tokens.short_lines)} is a valid token of fewer than {SHORT_BELOW} characters:"
+                " use a longer one, or put # before a label"
+            )
+        if self._tokens.heading_lines:
+            yield (
+                f"{self._place(self._tokens.heading_lines)} is a valid token, but does not look random:"
+                " use a random one, or put # before a label"
+            )
+
+    def _place(self, lines: list[int]) -> str:
+        others = f" (and {len(lines) - 1} more)" if len(lines) > 1 else ""
+        return f"{self.path}: line {lines[0]}{others}"
 
     def problem(self) -> str | None:
         """Return a clause if the daemon would not start with the file as it is now. It has no path and no token."""
@@ -130,8 +153,7 @@ class TokenFile(Reloadable):
     def _read_again(self) -> None:
         self._file_stamp, self._tokens = _read_file(self.path)
         _logger.info("{path} has changed: {count} tokens are valid", path=self.path, count=len(self._tokens.digests))
-        warning = self.length_warning()
-        if warning:
+        for warning in self.warnings():
             _logger.warn("{text}", text=warning)
 
     def _log_error(self, error: str, now_s: float) -> None:
@@ -173,25 +195,36 @@ def _parse_tokens(content: bytes) -> _Tokens:
     """Return the tokens in the content of a file."""
     if len(content) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
-    content = to_utf8(content)
     # An empty file may be half written. In one with only comments, the last token has been revoked.
-    if not content.strip():
+    if not to_utf8(content).decode(errors="replace").strip():
         raise ValueError(_NO_TOKEN)
     digests = set()
     short_lines = []
-    lines = _LINE_END.split(without_comments(content))
-    for number, line in enumerate(lines, start=1):
-        token = line.strip()
+    heading_lines = []
+    for number, token in enumerate(content_lines(content), start=1):
         if not token:
             continue
         if not _TOKEN.fullmatch(token):
             raise ValueError(f"line {number} is not a valid token; {_FILE_ADVICE}")
-        digests.add(_hash_token(token))
+        digests.add(_hash_token(token.encode()))
         if len(token) < SHORT_BELOW:
             short_lines.append(number)
+        elif _is_heading(token):
+            heading_lines.append(number)
     if len(digests) > MAX_TOKENS:
         raise ValueError(f"it contains more than {MAX_TOKENS} tokens; use fewer")
-    return _Tokens(tuple(digests), short_lines)
+    return _Tokens(tuple(digests), short_lines, heading_lines)
+
+
+def _is_heading(token: str) -> bool:
+    """Return whether a long token consists of plain words, or of very few different characters."""
+    if len(set(token)) <= _FEW_CHARACTERS:
+        return True
+    parts = _SEPARATORS.split(token)
+    # Groups of random letters or digits have the form of words, but too few vowels.
+    vowel_share = len(_VOWEL.findall(token)) / sum(map(len, parts))
+    is_pronounceable = vowel_share >= _LEAST_VOWEL_SHARE and not _CONSONANTS.search(token)
+    return is_pronounceable and all(_WORDS.fullmatch(part) for part in parts)
 
 
 def _hash_token(token: bytes) -> bytes:

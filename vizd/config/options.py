@@ -595,9 +595,7 @@ def _token_warnings(config: Config) -> Iterator[str]:
             continue
         from vizd.access.tokens import TokenFile
 
-        warning = TokenFile(path).length_warning()
-        if warning:
-            yield warning
+        yield from TokenFile(path).warnings()
 
 
 def _certificate_warnings(config: Config) -> Iterator[str]:

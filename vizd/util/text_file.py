@@ -3,7 +3,10 @@
 import codecs
 import re
 
-__all__ = ["describe_read_error", "to_utf8", "without_comments"]
+__all__ = ["content_lines", "describe_read_error", "to_utf8", "without_comments"]
+
+_COMMENT = re.compile(r"(?<!\S)#[^\r\n]*")
+_LINE_END = re.compile(r"\r\n|\r|\n")
 
 
 def describe_read_error(error: OSError | ValueError) -> str:
@@ -34,5 +37,15 @@ def to_utf8(content: bytes) -> bytes:
 
 
 def without_comments(content: bytes) -> bytes:
-    """Remove each ``#`` that begins a word, and the rest of its line. All lines keep their numbers."""
-    return re.sub(rb"(?<!\S)#[^\r\n]*", b"", content)
+    """Remove each ``#`` that begins a word, and the rest of its line. All lines keep their numbers.
+
+    Any white space of Unicode separates words, such as a no-break space. Bytes that are not UTF-8 stay as they are.
+    """
+    text = content.decode(errors="surrogateescape")
+    return _COMMENT.sub("", text).encode(errors="surrogateescape")
+
+
+def content_lines(content: bytes) -> list[str]:
+    """Return each line of a text file without its comment, and without the white space around it."""
+    text = without_comments(to_utf8(content)).decode(errors="replace")
+    return [line.strip() for line in _LINE_END.split(text)]

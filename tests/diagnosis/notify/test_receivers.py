@@ -21,6 +21,7 @@ from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.diagnosis.notify.attempt import Attempt, observe_attempt, watch_libraries
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_file import read_receivers
 
 REDIRECTED = "it redirected the message to another page, such as a login; use the final address"
@@ -45,6 +46,9 @@ class ReceiverTests(SynchronousTestCase):
             ([f"https://127.0.0.1/{SECRET}"], "jsons://HOST/PATH"),
             ([f"slack://{SECRET}"], "line 1 is not a URL"),
             ([f"{good} {good}"], "line 1 is not a URL"),
+            ([f'"{good}"'], "line 1 has a URL in quotes"),
+            ([f"{good}, '{good}2' # on call"], "line 1 has a URL in quotes"),
+            ([f"\u201c{good}\u201d"], "line 1 has a URL in quotes"),
             (["tgram://${KEY}"], "line 1 seems to have a variable"),
             ([good, good], "line 2 repeats line 1"),
             ([f"{good}{each}" for each in range(21)], "more than 20"),
@@ -82,6 +86,13 @@ class ReceiverTests(SynchronousTestCase):
     def test_any_line_end_and_a_comma_separate_urls(self) -> None:
         path = self.file("# On call\rjson://a/1\rjson://a/2,json://a/3\njson://a/4?+x=y,https://b.example")
         self.assertEqual([each.line for each in read_receivers(path)], [2, 3, 3, 4])
+
+    def test_a_comment_after_a_url_changes_no_receiver(self) -> None:
+        urls = ["json://a/1", "json://a/2", "slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7F/#ops"]
+        commented = self.file(f"{urls[0]} # on call, json://a/3", f"{urls[1]}\u00a0#", f"{urls[2]}\t#chat")
+        receivers = read_receivers(commented)
+        keys = [Receiver(url, line=1, cluster_name="").key for url in urls]
+        self.assertEqual([(each.key, each.warning) for each in receivers], [(key, None) for key in keys])
 
     def test_a_probable_mistake_is_a_warning(self) -> None:
         for url, warning in (

@@ -20,6 +20,8 @@ __all__ = ["Receiver"]
 _VARIABLE = re.compile(r"\$\{\w+|\$\(\w+\)|\{\{|(?<=[/:@=])\$[A-Z][A-Z0-9_]+(?![^/:@?&])")
 """Matches what a shell or a template would have replaced."""
 _VARIABLE_MISTAKE = "seems to have a variable, which is not replaced; write its value"
+_QUOTED_URL = re.compile(r"""["'`‘’“”„«»][\w+.-]+://""")  # noqa: RUF001 -- word processors write these quotes
+"""Matches the start of a URL in quotes."""
 _KEY_DIGITS = 8
 """A key has so many digits of the hash of the URL: enough to tell receivers apart, and too few to reveal a secret."""
 _SLOW_ANSWER_S = 25
@@ -54,6 +56,8 @@ class Receiver:
         plugin = load_plugin(url)
         if plugin is None and _VARIABLE.search(url):
             raise ValueError(f"line {line} {_VARIABLE_MISTAKE}")
+        if plugin is None and _QUOTED_URL.search(url):
+            raise ValueError(f"line {line} has a URL in quotes; remove them")
         if plugin is None:
             raise ValueError(
                 f"line {line} is not a URL that Apprise accepts; use one without spaces, such as slack://A/B/C, or"

@@ -7,7 +7,7 @@ from pathlib import Path
 from vizd.diagnosis.notify.attempt import watch_libraries
 from vizd.diagnosis.notify.plugins import load_plugin
 from vizd.diagnosis.notify.receivers import Receiver
-from vizd.util.text_file import to_utf8
+from vizd.util.text_file import content_lines
 
 __all__ = ["read_all_receivers", "read_receivers"]
 
@@ -15,7 +15,6 @@ MAX_RECEIVERS = 20
 """Each one needs a thread while a message is sent."""
 _MAX_FILE_BYTES = 65_536
 """Ample for ``MAX_RECEIVERS`` URLs. A longer file was probably named by mistake."""
-_LINE_END = re.compile(r"\r\n|\r|\n")
 _BEFORE_NEXT_URL = re.compile(r"([,;][,;\s]*)(?=[\w+.-]*(?::/|//))")
 """Matches the separator before a URL, also if its scheme or its ``://`` is mistyped."""
 
@@ -30,7 +29,7 @@ def read_all_receivers(paths: Sequence[Path], cluster_name: str = "") -> list[Re
 
 
 def read_receivers(path: Path, cluster_name: str = "", file_number: int = 0) -> list[Receiver]:
-    """Return the receivers of a file, with their plugins loaded. Empty lines and lines that start with # are skipped.
+    """Return the receivers of a file, with their plugins loaded. Empty lines and comments are skipped.
 
     This also takes over the logging of Apprise, which would show the URLs.
 
@@ -39,7 +38,7 @@ def read_receivers(path: Path, cluster_name: str = "", file_number: int = 0) -> 
     watch_libraries()
     receivers: dict[str, Receiver] = {}
     for number, line in enumerate(_read_lines(path), 1):
-        urls, mistakes = _parse_line(line.strip())
+        urls, mistakes = _parse_line(line)
         for url in urls:
             receiver = Receiver(url, number, cluster_name, mistakes, file_number)
             if receiver.key in receivers:
@@ -62,12 +61,12 @@ def _read_lines(path: Path) -> list[str]:
         raise ValueError(f"it can't be read ({reason}); use a file with one URL in each line") from None
     if len(content) > _MAX_FILE_BYTES:
         raise ValueError(f"it is over {_MAX_FILE_BYTES} bytes long; use a file with one URL in each line")
-    return _LINE_END.split(to_utf8(content).decode(errors="replace"))
+    return content_lines(content)
 
 
 def _parse_line(line: str) -> tuple[list[str], list[str]]:
     """Return the URLs of a line, and a clause for each mistake beside them. As in Apprise, commas separate URLs."""
-    if not line or line.startswith("#"):
+    if not line:
         return [], []
     mistakes = []
     content = line.rstrip(",;")
