@@ -53,6 +53,22 @@ class ThresholdsTests(SynchronousTestCase):
                         f" use a whole number from {threshold.minimum} to {threshold.maximum}",
                     )
 
+    def test_the_error_for_a_comment_or_a_trailing_comma_says_that_json_allows_neither(self) -> None:
+        for text in (
+            '{"node-silent": {"after_s": 5},\n}',
+            '{"node-silent": {"after_s": 5,}}',
+            '{"node-silent": {}},',
+            '// Ours\n{"node-silent": {}}',
+            '{"node-silent": {} /* ours */}',
+            '{"node-silent": {}, # ours\n"node-dead": {}}',
+            '{"node-silent": {}} // ours',
+        ):
+            self.assertRegex(
+                self.error_text(text), r"in line \d, column \d+; JSON allows neither comments nor trailing"
+            )
+        for text in ('{"a//": {} "b": {}}', '{"a": {},, "b": {}}', '{"a": {},'):
+            self.assertNotIn("JSON allows", self.error_text(text))
+
     def test_errors_name_the_invalid_part_and_the_allowed_values(self) -> None:
         for text, expected in (
             ("", "it is not JSON: Expecting value in line 1, column 1; use an object with the rules as keys"),

@@ -6,6 +6,7 @@ The file is JSON. It has an object for each rule that differs from its defaults:
 """
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -20,6 +21,8 @@ _ENABLED = "enabled"
 """The key that every rule has beside its thresholds."""
 _MAX_QUOTED_CHARACTERS = 60
 """An error message quotes at most this many characters of a wrong value, so that the message stays short."""
+_COMMENT = re.compile(r"//|/\*|#")
+_TRAILING_COMMA = re.compile(r",\s*[}\]]")
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,14 +82,24 @@ def _decode_object(text: str) -> dict[str, Any]:
     try:
         decoded = json.loads(text, object_pairs_hook=_object_with_unique_keys)
     except json.JSONDecodeError as why:
-        raise ValueError(
-            f"it is not JSON: {why.msg} in line {why.lineno}, column {why.colno}; use an object with the rules as keys"
-        ) from None
+        place = f"line {why.lineno}, column {why.colno}"
+        raise ValueError(f"it is not JSON: {why.msg} in {place}; {_syntax_advice(text, why.pos)}") from None
     except RecursionError:
         raise ValueError("it is nested too deeply; use an object with the rules as keys") from None
     if not isinstance(decoded, dict):
         raise ValueError(f"it contains {_json_text(decoded)}; use an object with the rules as keys")
     return decoded
+
+
+def _syntax_advice(text: str, error_index: int) -> str:
+    """Return what to do about the syntax error at an index of a text."""
+    # Python 3.13 reports a trailing comma at its own index, and earlier versions at the bracket after it.
+    previous_index = max(0, len(text[:error_index].rstrip()) - 1)
+    has_trailing_comma = any(_TRAILING_COMMA.match(text, index) for index in (error_index, previous_index))
+    ends_with_comma = text[error_index:].strip() == ","
+    if has_trailing_comma or ends_with_comma or _COMMENT.match(text, error_index):
+        return "JSON allows neither comments nor trailing commas, so remove them"
+    return "use an object with the rules as keys"
 
 
 def _parse_enabled(rule: "type[Rule]", value: Any) -> bool:
