@@ -2,7 +2,7 @@
 
 import asyncio
 import io
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 
 from rich.console import Console
 from twisted.trial.unittest import SynchronousTestCase
@@ -10,6 +10,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import event_json
 from tests.support.folds.engine_cluster import EngineCluster
 from tests.support.folds.scripted_cluster import START_MS
+from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.web.scripted_daemon import Answer, ScriptedDaemon
 from vizd.cli.commands.top import FIRST_DATA_S
 from vizd.cli.options import CommonOptions
@@ -149,8 +150,12 @@ class CompactionTests(PolledCase):
             self.top.model.process_message(batch(event_json(f"Compaction.{kind}", owner=0, node=1, level=level)), 0)
 
     def shown(self) -> int:
-        """Return the cell ``compacts`` of node 1."""
+        """Return the cell after a request for the compactions."""
         self.poll(self.top.read_compactions)
+        return self.cell()
+
+    def cell(self) -> int:
+        """Return the cell ``compacts`` of node 1."""
         _title, _headings, row = node_lines(self.top.model, 0, width=119, scroll=0, max_rows=1)
         *_, compacts, _lost = row.plain.split()
         return int(compacts)
@@ -167,6 +172,26 @@ class CompactionTests(PolledCase):
         self.assertEqual(self.shown(), 2)
         self.report("Finish", 1)
         self.assertEqual(self.shown(), 1)
+
+    def test_the_running_top_polls_them(self) -> None:
+        self.restart_during_two_and_start_one()
+        self.runner.run(asyncio.wait_for(self.run_polling_loops(), TIMEOUT_S))
+        self.assertEqual(self.cell(), 1)
+
+    async def run_polling_loops(self) -> None:
+        """Run the loops of ``top`` until it has an answer about compactions."""
+
+        async def stream() -> AsyncIterator[Connected]:
+            yield Connected(version="")
+
+        await self.top.read_stream(stream())
+        self.top.clock.set(self.cluster.now_ms, is_running=False)
+        loops = [asyncio.create_task(loop) for loop in self.top.polling_loops(self.api)]
+        while self.top.model.running_compactions is None:
+            await asyncio.wait(loops, timeout=0.01)
+        for loop in loops:
+            loop.cancel()
+        await asyncio.wait(loops)
 
     def test_those_of_an_ended_process_do_not_count(self) -> None:
         self.restart_during_two_and_start_one()
