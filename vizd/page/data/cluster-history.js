@@ -103,6 +103,20 @@ export class ClusterHistory {
     return this.nodes.get(node)?.at(at);
   }
 
+  /**
+   * Whether the verdict about a node at `at` may have held before its start. That is so if the daemon had no data of the
+   * node before, as after a restart of the daemon.
+   */
+  mayVerdictBeOlder(node, at) {
+    const verdicts = this.nodes.get(node);
+    const index = verdicts?.indexAt(at) ?? -1;
+    if (index < 0) return false;
+    const [verdict, previous, earlier] = [0, 1, 2].map((back) => verdicts.values[index - back]);
+    if (previous === undefined || previous === FORGOTTEN) return true;
+    // A node that was up and has failed is also without data at first. Its verdict then follows within seconds.
+    return previous === "not-reporting" && (verdict === "up" || earlier === verdict || earlier === undefined);
+  }
+
   /** When a node that is not up at `at` last stopped being up; or when its history begins. */
   awayAt(node, at) {
     const verdicts = this.nodes.get(node);
@@ -112,8 +126,9 @@ export class ClusterHistory {
   }
 
   /**
-   * `{at, value: {leader, term, why, before, candidates, since}}`. `leader` is null if there is none, and undefined if
-   * it is not known. `before` is the last leader, and `why` the daemon's reason for the change.
+   * `{at, value: {leader, term, why, before, candidates, since, mayBeOlder}}`. `leader` is null if there is none, and
+   * undefined if it is not known. `before` is the last leader, and `why` the daemon's reason for the change.
+   * `mayBeOlder`: the daemon has seen this state from `since` on, but does not know when it began.
    */
   leadership(shard, at) {
     const entry = this.shards.get(shard)?.leaders.at(at);
@@ -206,9 +221,11 @@ export class ClusterHistory {
     const newest = leaders.last;
     const leader = leaderOf(status);
     const before = status.last_leader ?? undefined;
-    const leadership = { leader, term, why: reason, before, candidates, since };
+    const isSameState = newest !== undefined && newest.leader === leader && newest.why === reason;
+    const mayBeOlder = isSameState ? newest.mayBeOlder : this.#mayStateBeOlder(leaders, status);
+    const leadership = { leader, term, why: reason, before, candidates, since, mayBeOlder };
     // Only details have changed, such as the number of candidates. They need no entry of their own.
-    if (newest && newest.leader === leader && newest.why === reason) {
+    if (isSameState) {
       const current = newest.updates?.last ?? newest;
       if (Object.entries(leadership).every(([name, value]) => current[name] === value)) return;
       newest.updates ??= new ValueHistory();
@@ -223,6 +240,20 @@ export class ClusterHistory {
     // An election may have been reported late.
     const happenedAt = reason === "elected" ? since : at;
     this.changes.push({ at: happenedAt, type: "Raft", shard, leader, before, lost: newest.leader, why: reason });
+  }
+
+  /** Whether the state in the status of a shard may have held before its `since_ms`. `leaders` has the earlier ones. */
+  #mayStateBeOlder(leaders, { state, reason, leader, since_ms: since, changed_ms: changedAt }) {
+    if (reason === "returned") return true;
+    const previous = leaders.last;
+    if (previous === undefined || previous.why === OMITTED) return false;
+    if (state === "none") {
+      const hadLeader = typeof leaders.values.at(-2)?.leader === "number";
+      return previous.leader === undefined && !hadLeader;
+    }
+    // A node that connects restates its last election. The daemon dates it no earlier than the previous state.
+    const hasConnectedLater = this.verdict(leader, changedAt)?.at > since;
+    return hasConnectedLater && since === previous.since;
   }
 
   #addPhase({ shard: id, kind }, moves, at) {

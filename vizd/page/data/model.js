@@ -104,18 +104,20 @@ function problemsOf(incidents) {
 
 /**
  * A shard of the model; undefined if nothing was known about it then. Its `leader` is null if it has none, and
- * undefined if that is not known. `changedAt` is set if the leader has replaced another one.
+ * undefined if that is not known. `changedAt` is set if the leader has replaced another one. `ClusterHistory.leadership`
+ * describes `mayBeOlder`.
  */
 function shardAt(clusterHistory, id, judgedAt, movesAt, problem) {
   const leadership = clusterHistory.leadership(id, judgedAt)?.value;
   const phase = clusterHistory.moving(id, movesAt);
   if (!leadership && phase === undefined) return undefined;
-  const { leader, term, before, candidates, since } = leadership ?? {};
+  const { leader, term, before, candidates, since, mayBeOlder } = leadership ?? {};
   const verdict = clusterHistory.writes(id, judgedAt)?.value ?? {};
   const { writes = "unknown", isAtRisk = false, reason = "unreported", detail = "", replicas = [] } = verdict;
   const isChange = typeof leader === "number" && before !== undefined && before !== leader;
   const changedAt = isChange ? since : undefined;
-  return { id, writes, isAtRisk, reason, detail, replicas, leader, term, since, changedAt, candidates, phase, problem };
+  const aboutLeader = { leader, term, since, mayBeOlder, changedAt, candidates };
+  return { id, writes, isAtRisk, reason, detail, replicas, ...aboutLeader, phase, problem };
 }
 
 /** A node of the model. `status` is the result of `ClusterHistory.verdict`. A measure without a value is NaN. */

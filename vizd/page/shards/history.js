@@ -92,7 +92,9 @@ function statusPieces(shard, { byNode, at }, hasChanged) {
   }
   if (shard.problem) return [["amber", "in an incident"]];
   const leader = ["text", byNode.get(shard.leader)?.label ?? ""];
-  return hasChanged ? [leader, ` for ${formatDuration(at - shard.since)}`] : [leader];
+  if (!hasChanged) return [leader];
+  const bound = shard.mayBeOlder ? "≥ " : "";
+  return [leader, ` for ${bound}${formatDuration(at - shard.since)}`];
 }
 
 /** Mark the times in which a shard took no writes, was at risk, or was not known. `writes` are its verdicts. */

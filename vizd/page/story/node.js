@@ -68,7 +68,7 @@ class OneNode {
       setText(this.heading.second, "The log has nothing about this node.");
       return;
     }
-    setText(this.heading.second, page.lacksVerdicts ? "Loading." : roleText(node, model));
+    setText(this.heading.second, page.lacksVerdicts ? "Loading." : roleText(node, model, page.store.clusterHistory));
     this.#drawMeasures(node, model.at);
     const incidents = page.store.incidents.hourBefore(model.at).filter((incident) => incident.nodes.includes(id));
     setHidden(this.incidents.root, !incidents.length);
@@ -94,10 +94,13 @@ class OneNode {
 }
 
 /** `up for 2 min, leads 8 shards, has replicas of 16 more`. */
-function roleText(node, /** @type {Model} */ { shards, at }) {
+export function roleText(node, /** @type {Model} */ { shards, at }, clusterHistory) {
   const followed = shards.filter((shard) => shard.leader !== node.id && shard.replicas.includes(node.id));
   let text = node.look.word;
-  if (node.since !== undefined) text += ` for ${formatDuration(at - node.since)}`;
+  if (node.since !== undefined) {
+    const bound = clusterHistory.mayVerdictBeOlder(node.id, node.since) ? "at least " : "";
+    text += ` for ${bound}${formatDuration(at - node.since)}`;
+  }
   text += `, leads ${formatShards(node.leads)}`;
   if (followed.length) text += `, has replicas of ${followed.length} more`;
   return text;

@@ -94,15 +94,15 @@ function statusText(shard, /** @type {Model} */ model, clusterHistory) {
   return sentences.filter(Boolean).join(" ");
 }
 
-function leaderText({ leader, term, since, candidates, changedAt }, { at, name }, clusterHistory) {
+export function leaderText({ leader, term, since, mayBeOlder, candidates, changedAt }, { at, name }, clusterHistory) {
   if (leader === undefined) return "Its leader is not known.";
-  let age = formatDuration(at - since);
+  const isLowerBound = mayBeOlder || wasSeenOnly(clusterHistory, leader, changedAt !== undefined);
+  const age = `${isLowerBound ? "at least " : ""}${formatDuration(at - since)}`;
   if (leader === null) {
     const running = candidates ? `, ${candidates} ${plural(candidates, "candidate")}` : "";
     const sentence = `No leader for ${age}${running}.`;
     return term === null ? sentence : `${sentence} Term ${term}.`;
   }
-  if (wasSeenOnly(clusterHistory, leader, changedAt !== undefined)) age = `at least ${age}`;
   const inTerm = term === null ? "" : `, term ${term}`;
   return `Led by ${name(leader)} for ${age}${inTerm}.`;
 }
@@ -136,9 +136,9 @@ const REASONS = {
 };
 
 /** Who led, why that ended, and for how long there was no leader. */
-function leaderChanges(clusterHistory, id, name) {
+export function leaderChanges(clusterHistory, id, name) {
   const { times, values } = clusterHistory.shards.get(id)?.leaders ?? { times: [], values: [] };
-  return values.flatMap(({ leader, why, before, term }, index) => {
+  return values.flatMap(({ leader, why, before, term, since, mayBeOlder }, index) => {
     const at = times[index];
     if (why === FORGOTTEN) return { at, value: "", text: "no longer reported" };
     if (why === OMITTED) return times[index + 1] === at ? [] : { at, value: "", text: "next changes not loaded" };
@@ -151,7 +151,12 @@ function leaderChanges(clusterHistory, id, name) {
     if (leader === undefined) return { at, value, text: `leader not known${reason}` };
     const followsNoLeader = values[index - 1]?.leader === null;
     const after = followsNoLeader ? `, after ${formatExactDuration(at - times[index - 1])}` : "";
-    const verb = wasSeenOnly(clusterHistory, leader, before !== undefined) ? "seen as leader" : "elected";
-    return { at, value, text: `${name(leader)} ${verb}${after}` };
+    if (why === "returned") return { at, value, text: `${name(leader)} seen as leader again${after}` };
+    if (mayBeOlder || wasSeenOnly(clusterHistory, leader, before !== undefined)) {
+      return { at, value, text: `${name(leader)} seen as leader${after}` };
+    }
+    // An election can be much older than the first status, as when a node restates it to a daemon without a log.
+    const electedAt = since < times[0] ? since : at;
+    return { at: electedAt, value, text: `${name(leader)} elected${after}` };
   });
 }

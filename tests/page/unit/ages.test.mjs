@@ -1,0 +1,87 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
+import { lookOf } from "../../../vizd/page/data/model.js";
+import { roleText } from "../../../vizd/page/story/node.js";
+import { leaderChanges, leaderText } from "../../../vizd/page/story/shard.js";
+import { away, leaderless, led, node } from "./daemon-data.mjs";
+
+const NOW = 100_000;
+const name = (id) => `db-${id}`;
+const unseen = (before, at) => ({ ...away(7, before, at), reason: "disconnected" });
+const unreported = (at) => ({ ...away(7, null, at), reason: "unreported", term: null });
+const returned = (leader, at) => ({ ...led(7, leader, at, leader), reason: "returned" });
+
+function historyOf(statuses) {
+  const clusterHistory = new ClusterHistory();
+  statuses.forEach((status) => clusterHistory.addStatus(status));
+  return clusterHistory;
+}
+
+/** The sentence about the leader of shard 7, and the time and the text of each row. */
+function shardPanel(...statuses) {
+  const clusterHistory = historyOf(statuses);
+  const sentence = leaderText(clusterHistory.leadership(7, NOW).value, { at: NOW, name }, clusterHistory);
+  return { sentence, rows: leaderChanges(clusterHistory, 7, name).map(({ at, text }) => [at, text]) };
+}
+
+/** The verdict and the age of a node that has had these verdicts, each for 10 s. */
+function nodeAge(...verdicts) {
+  const clusterHistory = historyOf(
+    verdicts.map((each, index) => node(1, each, NOW - (verdicts.length - index) * 10_000)),
+  );
+  const { at: since, value } = clusterHistory.verdict(1, NOW);
+  const shown = { id: 1, since, look: lookOf(value), leads: 0 };
+  return roleText(shown, { shards: [], at: NOW }, clusterHistory).split(",")[0];
+}
+
+test("a leader that has returned after a restart of the daemon was not elected, and has led for longer", () => {
+  const later = { ...returned(1, 90_000), changed_ms: 95_000, replicas: [1, 2] };
+  const { sentence, rows } = shardPanel(led(7, 1, 1_000), unseen(1, 80_000), returned(1, 90_000), later);
+  assert.equal(sentence, "Led by db-1 for at least 10 s, term 1.");
+  assert.deepEqual(rows, [
+    [1_000, "db-1 elected"],
+    [80_000, "leader not known: db-1 disconnected"],
+    [90_000, "db-1 seen as leader again"],
+  ]);
+});
+
+test("an election that a node restates to a daemon without a log has its own time", () => {
+  const restated = { ...led(7, 1, 60_000), changed_ms: 90_000 };
+  assert.deepEqual(shardPanel(node(1, "up", 90_000), restated), {
+    sentence: "Led by db-1 for 40 s, term 1.",
+    rows: [[60_000, "db-1 elected"]],
+  });
+});
+
+test("if the daemon has known the shard before, the time of a restated election is not known", () => {
+  const restated = { ...led(7, 1, 90_000), changed_ms: 92_000 };
+  const later = { ...restated, changed_ms: 95_000, replicas: [1, 2] };
+  const { sentence, rows } = shardPanel(unreported(90_000), node(1, "up", 92_000), restated, later);
+  assert.deepEqual(
+    [sentence, rows.at(-1)],
+    ["Led by db-1 for at least 10 s, term 1.", [92_000, "db-1 seen as leader"]],
+  );
+});
+
+test("an election of a connected node is exact, also if its event is a little late", () => {
+  const late = { ...led(7, 1, 90_000), changed_ms: 90_050 };
+  const { sentence, rows } = shardPanel(node(1, "up", 90_000), unreported(90_000), late);
+  assert.deepEqual([sentence, rows.at(-1)], ["Led by db-1 for 10 s, term 1.", [90_050, "db-1 elected"]]);
+});
+
+test("the time without a leader is a lower bound only if it continues after a time without data", () => {
+  const first = [led(7, 1, 1_000), unseen(1, 48_000), leaderless(7, 1, 50_000)];
+  assert.equal(shardPanel(...first).sentence, "No leader for 50 s. Term 1.");
+  const continued = [...first, unseen(1, 80_000), leaderless(7, 1, 90_000)];
+  assert.equal(shardPanel(...continued).sentence, "No leader for at least 10 s. Term 1.");
+});
+
+test("the age of a node's verdict is a lower bound if the daemon has not seen its start", () => {
+  assert.equal(nodeAge("up"), "up for at least 10 s");
+  assert.equal(nodeAge("up", "not-reporting", "up"), "up for at least 10 s");
+  assert.equal(nodeAge("up", "partitioned", "not-reporting", "partitioned"), "partitioned for at least 10 s");
+  assert.equal(nodeAge("up", "not-reporting", "dead"), "dead for 10 s");
+  assert.equal(nodeAge("up", "not-reporting", "dead", "up"), "up for 10 s");
+});
