@@ -72,3 +72,23 @@ class ComparisonTests(PageTestCase):
         self.assertIn("Loading.", self.page.part("comparison"))
         self.page.run("window.isRepaired = true")
         self.page.wait_for("it is slower", lambda: SLOWER in self.differences())
+
+
+class OldComparisonTests(PageTestCase):
+    """Eight minutes ago, the fsyncs have tripled for 10 s."""
+
+    def start_daemon(self, *options: str) -> Daemon:
+        end_ms = time.time_ns() // 10**10 * 10_000
+        self.burst_ms = range(end_ms - 478_000, end_ms - 468_000)
+        directory = Path(self.mktemp()).absolute()
+        write_log(directory, end_ms - 510_000, end_ms, self.events_at)
+        return super().start_daemon("--data-dir", str(directory), *options)
+
+    def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
+        for _ in range(30 if at_ms in self.burst_ms else 10):
+            yield window_event("Wal.Fsync", 1, 1, at_ms, node=1, ms=5)
+
+    def test_it_says_that_the_values_are_approximate(self) -> None:
+        page = self.open(f"?compare={self.burst_ms.start}-{self.burst_ms.stop}")
+        page.wait_for("it has compared", lambda: "WAL events" in page.part("comparison"))
+        self.assertIn("steps of 5 s, so the values are approximate.", page.part("comparison"))

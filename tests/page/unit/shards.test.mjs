@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { MEASURES, shownMeasure } from "../../../vizd/page/data/measures.js";
 import { lookOf } from "../../../vizd/page/data/model.js";
 import { barsOf, measuredOf, tableRows } from "../../../vizd/page/data/shard-table.js";
-import { comparedSpans } from "../../../vizd/page/story/comparison.js";
+import { comparedSpans, remarkOn } from "../../../vizd/page/story/comparison.js";
+import { timeline } from "./daemon-data.mjs";
 
 const node = (id, verdict = "up") => ({ id, verdict, look: lookOf(verdict) });
 const shard = (id, leader, writes = "yes", reason = "majority") => ({ id, leader, writes, reason, replicas: [1, 2] });
@@ -71,4 +72,15 @@ test("an hour earlier is the beginning of a shorter history, and does not overla
   assert.deepEqual(comparedSpans(...minutes(3, 8), true, 0), [minutes(0, 4), minutes(4, 8)]);
   const [earlier, later] = comparedSpans(0, 100_000, true, 200_000);
   assert.equal(earlier[1], later[0], "before the buffer, the earlier span is still the earlier one");
+});
+
+test("a comparison names steps that are too long for its time, and then does not say that nothing differs", () => {
+  const [fine, coarse, empty] = [timeline(0, 1_000, [3]), timeline(0, 5_000, [3]), timeline(0, 5_000, [])];
+  const approximate = "Data of this age has steps of 5 s, so the values are approximate";
+  assert.equal(remarkOn(coarse, fine, 10_000, true), `${approximate}.`);
+  assert.equal(remarkOn(coarse, coarse, 49_000, false), `${approximate}, and can hide a difference.`);
+  assert.equal(remarkOn(coarse, coarse, 50_000, false), "Nothing differs much.");
+  assert.equal(remarkOn(fine, fine, 4_000, false), "Nothing differs much.");
+  assert.equal(remarkOn(fine, fine, 4_000, true), "");
+  assert.equal(remarkOn(empty, fine, 10_000, false), "There is no data for one of these times.");
 });

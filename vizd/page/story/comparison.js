@@ -14,6 +14,10 @@ const MAX_ROWS = 15;
 const LEAST_MS = 4_000;
 /** Each span is requested in about this many steps, of whole seconds. */
 const STEPS = 30;
+/** The first and the last step reach beyond a span. With fewer steps than this, that falsifies its values. */
+const LEAST_STEPS = 10;
+/** No span can be requested in shorter steps. */
+const FINEST_STEP_MS = 1_000;
 const RETRY_MS = 2_000;
 
 export class Comparison {
@@ -62,24 +66,24 @@ export class Comparison {
 
   #drawDifferences(name) {
     const { body } = this.changes;
-    const say = (text) => rebuild(body, text, () => [element("p", text)]);
     if (!this.#timelines) {
       const failed = this.#latest.find((request) => request.failureText);
-      say(failed?.failureText ?? "Loading.");
+      const text = failed?.failureText ?? "Loading.";
+      rebuild(body, text, () => [element("p", text)]);
       return;
     }
     const [earlier, later] = this.#timelines;
     const rows = differences(earlier, later, name).slice(0, MAX_ROWS);
-    if (rows.length) rebuild(body, rows, () => rows.map(differenceRow));
-    else if (hasData(earlier) && hasData(later)) say("Nothing differs much.");
-    else say("There is no data for one of these times.");
+    const [[from, to]] = this.#spans;
+    const remark = remarkOn(earlier, later, to - from, rows.length > 0);
+    rebuild(body, [remark, rows], () => [...(remark ? [element("p", remark)] : []), ...rows.map(differenceRow)]);
   }
 
   async #request(start, end, isHourly) {
     this.#spans = comparedSpans(start, end, isHourly, this.page.oldestAt ?? 0);
     this.#timelines = undefined;
     const ask = ([from, to], index) => {
-      const step = Math.max(1_000, Math.ceil((to - from) / STEPS / 1_000) * 1_000);
+      const step = Math.max(FINEST_STEP_MS, Math.ceil((to - from) / STEPS / 1_000) * 1_000);
       return this.#latest[index].ask("api/timeline", { ...rangeParameters(Math.max(0, from), to), step_ms: step });
     };
     const answers = await Promise.all(this.#spans.map(ask));
@@ -108,6 +112,17 @@ export function comparedSpans(from, to, isHourly, oldest) {
 }
 
 const hasData = (timeline) => timeline.counts.wal.some((count) => count !== null);
+
+/** The sentence above the differences of two answers for spans of `lengthMs`; empty if they need none. */
+export function remarkOn(earlier, later, lengthMs, hasDifferences) {
+  if (!hasDifferences && !(hasData(earlier) && hasData(later))) return "There is no data for one of these times.";
+  // The daemon keeps old data only in longer steps.
+  const stepMs = Math.max(earlier.step_ms, later.step_ms);
+  const isCoarse = stepMs > FINEST_STEP_MS && stepMs * LEAST_STEPS > lengthMs;
+  if (!isCoarse) return hasDifferences ? "" : "Nothing differs much.";
+  const approximate = `Data of this age has steps of ${stepMs / 1_000} s, so the values are approximate`;
+  return hasDifferences ? `${approximate}.` : `${approximate}, and can hide a difference.`;
+}
 
 function spansText([[earlierFrom, earlierTo], [from, to]], isHourly) {
   const later = `${formatClock(from)} to ${formatClock(to)} (${formatDuration(to - from)})`;
