@@ -16,6 +16,10 @@ from tests.support.page.recorded_log import write_log
 from tests.support.processes.daemon import Daemon
 
 _LANES = "return [...document.querySelectorAll('[data-part=lanes] .labels span:first-child')].map(e => e.textContent)"
+_CUT_NOTES = """
+const notes = [...document.querySelectorAll("[data-two] .note")];
+return notes.filter((note) => note.scrollWidth > note.clientWidth).map((note) => note.textContent);
+"""
 
 
 class StorageTests(PageTestCase):
@@ -78,6 +82,13 @@ class StorageTests(PageTestCase):
         page.wait_for("the space is shown", lambda: "202 MiB of 8 GiB free" in page.text("#story"))
         self.assertFalse(page.find(".compare")[0].is_displayed(), "the log has no time an hour earlier")
         page.wait_for("it is plotted", lambda: page.text('#measures [aria-pressed="true"]') == "space")
+
+    def test_the_time_of_the_measures_can_be_read_with_two_nodes_side_by_side(self) -> None:
+        page = self.open(f"/?at={self.start_ms + 18_500}&node=1&node2=2")
+        page.wait_for("the time is shown", lambda: "last 1" in page.text("#story"))
+        for size in ((1280, 720), (390, 844)):
+            page.resize(*size)
+            self.assertEqual(page.run(_CUT_NOTES), [], size)
 
     def test_the_table_has_the_counted_operations(self) -> None:
         page = self.open(f"/?at={self.start_ms + 18_000}&view=table")
