@@ -274,15 +274,46 @@ class SilenceTests(RelapseCase):
     def test_a_death(self) -> None:
         self.check(lambda cluster: cluster.kill(3), lambda cluster: cluster.revive(3), DIED)
 
-    def test_a_silenced_death_neither_pages_nor_hides_the_relapse_of_another_node(self) -> None:
+    def test_a_relapse_that_is_over_does_not_page_if_it_has_merged_another_incident(self) -> None:
+        cluster = self.begin(LOW)
+        cluster.calm(LONG_CALM_S)
+        cluster.silence = {"is_silenced": True}
+        cluster.fill(FULL, nodes=[2])
+        cluster.fill(FULL)
+        cluster.calm(20, nodes=[2, 3])
+        cluster.silence = {}
+        cluster.probe(20)
+        self.assertEqual((cluster.one().nodes, self.new_pages()), ((2, 3), []))
+        cluster.fill(LOW)
+        self.assertEqual(self.new_pages(), [RUNS_OUT])
+
+    def test_a_silence_for_only_one_node_of_the_incident_does_not_hold_back_its_full_disk(self) -> None:
+        cluster = self.begin(LOW, nodes=[2, 3])
+        cluster.calm(LONG_CALM_S, nodes=[2, 3])
+        cluster.silence = {"silenced_nodes": frozenset({3})}
+        cluster.fill(FULL)
+        self.assertEqual(self.new_pages(), [IS_FULL])
+        cluster.silence = {}
+        cluster.probe(20)
+        self.assertEqual(self.new_pages(), [])
+
+    def kill_a_silenced_node_and_let_another_disk_run_out(self) -> PagedCluster:
         cluster = self.begin(LOW, nodes=[2, 3])
         cluster.calm(LONG_CALM_S, nodes=[2, 3])
         cluster.silence = {"silenced_nodes": frozenset({3})}
         cluster.kill(3)
         cluster.probe(30)
-        self.assertEqual(self.new_pages(), [])
         cluster.fill(LOW, nodes=[2])
-        self.assertEqual(len(self.new_pages()), 1)
+        self.assertEqual(self.new_pages(), [], "the message would only say that node 3 has died")
+        return cluster
+
+    def test_a_forecast_beside_a_silenced_death_pages_when_that_node_is_back(self) -> None:
+        self.kill_a_silenced_node_and_let_another_disk_run_out().revive(3)
+        self.assertEqual(self.new_pages(), ["CRITICAL: The disk of node 2 is running out of space."])
+
+    def test_a_full_disk_beside_a_silenced_death_pages_at_once(self) -> None:
+        self.kill_a_silenced_node_and_let_another_disk_run_out().fill(FULL, nodes=[2])
+        self.assertEqual(self.new_pages(), ["CRITICAL: Node 3 died; the disk of node 2 is full."])
 
     def test_a_problem_that_has_lasted_throughout_a_silence_is_no_relapse(self) -> None:
         cluster = self.begin(LOW)

@@ -158,7 +158,7 @@ class Headline:
     :ivar cut_nodes: the nodes that ``clause`` is about, if all of them are partitioned.
     :ivar past_clause: replaces a held ``clause`` when one of ``cut_nodes`` is back.
     :ivar looping_nodes: the nodes that are in a restart loop, whether or not they run now.
-    :ivar critical_problems: those that last, equal ones once; ``None`` if an older daemon has stored the incident.
+    :ivar critical_problems: those that last, without duplicates; ``None`` if an older daemon has stored the incident.
     """
 
     clause: str = ""

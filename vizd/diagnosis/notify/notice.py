@@ -4,6 +4,7 @@ Such a ``Notice`` is stored, so it outlasts the incident in the log.
 """
 
 import hashlib
+from collections.abc import Sequence
 from datetime import UTC, datetime
 
 import msgspec
@@ -243,7 +244,9 @@ class Notice(msgspec.Struct):
     def include(self, part: "Notice", shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
         stake = self.stake.merged_with(part.stake, shared_shards)
-        self.relapses = _merged_relapses(self, part)
+        # The problems of an incident that has not paged yet can be the relapse of one that has.
+        paged = [notice for notice in (self, part) if notice.has_paged]
+        self.relapses = _merged_relapses(paged)
         # The times of the stops continue from the larger outage.
         if part.outage.shards > self.outage.shards:
             self.outage = part.outage
@@ -251,7 +254,11 @@ class Notice(msgspec.Struct):
         self.outage.stops = stake.stops
         self.level = stake.level
         self.may_have_lost_data = stake.may_have_lost_data
-        self.is_forecast = stake.is_forecast
+        if self.relapses.awaits_relapse:
+            # As in ``update``, ``follow_relapse`` decides whether new harm counts.
+            self.is_forecast = all(notice.is_forecast for notice in paged)
+        else:
+            self.is_forecast = stake.is_forecast
         self.setbacks = stake.setbacks
         if part.reported_nodes is not None:
             self.reported_nodes = part.reported_nodes | (self.reported_nodes or {})
@@ -259,17 +266,16 @@ class Notice(msgspec.Struct):
             self.known_by(receiver_key).merge(knowledge, shared_shards)
 
 
-def _merged_relapses(*notices: Notice) -> RelapseDetector:
-    """Return the detector for incidents that become one."""
-    # The problems of an incident that has not paged yet can be the relapse of one that has.
-    paged = [notice for notice in notices if notice.has_paged]
+def _merged_relapses(paged: Sequence[Notice]) -> RelapseDetector:
+    """Return the detector for incidents that become one, from those of them that have paged."""
     if not paged:
         return RelapseDetector()
     calms_s = [notice.relapses.calm_since_s for notice in paged if notice.relapses.calm_since_s is not None]
     calm_since_s = max(calms_s) if len(calms_s) == len(paged) else None
     if all(notice.relapses.reported is Danger.HARM for notice in paged):
         return RelapseDetector(calm_since_s)
-    # The whole may have done harm before its calm, so that ``is_forecast`` of a part gets lost.
+    # If one has done harm before its calm, the merged stake is no forecast. The detector then has to notice it when
+    # the forecast of the other one comes true.
     reported = max(min(notice.relapses.reported, notice.highest_danger) for notice in paged)
     return RelapseDetector(calm_since_s, reported)
 

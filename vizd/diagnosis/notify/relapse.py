@@ -63,7 +63,9 @@ class RelapseDetector(msgspec.Struct):
             return False
         unsilenced = (each for each in problems if not _is_silenced(each, incident, situation))
         danger = Danger.HARM if has_outage else _danger_of(unsilenced)
-        if danger <= self.reported:
+        # Beside a silenced death, the message would describe only that death, and not a forecast.
+        is_hidden = danger < _danger_of(problems)
+        if danger <= self.reported or is_hidden:
             return False
         self.reported = danger
         return True
@@ -80,9 +82,13 @@ def _critical_problems(incident: Incident) -> Sequence[CriticalProblem]:
 
 
 def _is_silenced(problem: CriticalProblem, incident: Incident, situation: Situation) -> bool:
-    """Return whether the silences for nodes cover a problem. One of a shard needs all nodes of the incident."""
-    nodes = incident.nodes if problem.node is None else (problem.node,)
-    return bool(nodes) and situation.silenced_nodes.issuperset(nodes) and not problem.may_lose_data
+    """Return whether the silences for nodes cover a problem: its node is stopped on purpose, or all are silenced."""
+    if problem.may_lose_data:
+        return False
+    silenced = situation.silenced_nodes
+    is_planned_stop = problem.node in silenced and problem.node in incident.headline.down_nodes
+    are_all_silenced = bool(incident.nodes) and silenced.issuperset(incident.nodes)
+    return is_planned_stop or are_all_silenced
 
 
 def _danger_of(problems: Iterable[CriticalProblem]) -> Danger:
