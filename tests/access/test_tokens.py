@@ -151,6 +151,7 @@ class ChangeTests(Case):
         chance = random.Random(1)
         alphabets = (string.ascii_letters + string.digits + "-_", string.ascii_lowercase, "0123456789abcdef")
         tokens = ["".join(chance.choices(alphabet, k=22)) for alphabet in alphabets for _ in range(1_000)]
+        tokens += ["-".join("".join(chance.choices(string.ascii_lowercase, k=4)) for _ in range(8)) for _ in range(250)]
         tokens += [str(uuid.UUID(int=chance.getrandbits(128))) for _ in range(500)]
         tokens += [f"production-dashboard-{chance.getrandbits(128):032x}" for _ in range(500)]
         for start in range(0, len(tokens), 250):

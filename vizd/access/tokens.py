@@ -221,10 +221,11 @@ def _is_heading(token: str) -> bool:
     if len(set(token)) <= _FEW_CHARACTERS:
         return True
     parts = _SEPARATORS.split(token)
-    # Groups of random letters or digits have the form of words, but too few vowels.
+    # Random letters in groups have the form of words. But the groups have equal lengths, and mostly too few vowels.
+    has_equal_groups = len(parts) > 2 and len({len(part) for part in parts}) == 1
     vowel_share = len(_VOWEL.findall(token)) / sum(map(len, parts))
     is_pronounceable = vowel_share >= _LEAST_VOWEL_SHARE and not _CONSONANTS.search(token)
-    return is_pronounceable and all(_WORDS.fullmatch(part) for part in parts)
+    return is_pronounceable and not has_equal_groups and all(_WORDS.fullmatch(part) for part in parts)
 
 
 def _hash_token(token: bytes) -> bytes:
