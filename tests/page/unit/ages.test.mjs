@@ -26,11 +26,9 @@ function shardPanel(...statuses) {
   return { sentence, rows: leaderChanges(clusterHistory, 7, name).map(({ at, text }) => [at, text]) };
 }
 
-/** The verdict and the age of a node that has had these verdicts, each for 10 s. */
-function nodeAge(...verdicts) {
-  const clusterHistory = historyOf(
-    verdicts.map((each, index) => node(1, each, NOW - (verdicts.length - index) * 10_000)),
-  );
+/** The verdict and the age of node 1 with these statuses. */
+function nodeAge(...statuses) {
+  const clusterHistory = historyOf(statuses);
   const { at: since, value } = clusterHistory.verdict(1, NOW);
   const shown = { id: 1, since, look: lookOf(value), leads: 0 };
   return roleText(shown, { shards: [], at: NOW }, clusterHistory).split(",")[0];
@@ -78,10 +76,23 @@ test("the time without a leader is a lower bound only if it continues after a ti
   assert.equal(shardPanel(...continued).sentence, "No leader for at least 10 s. Term 1.");
 });
 
+test("an election during a stop of the daemon is listed at its own time", () => {
+  const late = { ...led(7, 2, 60_000, 1), changed_ms: 90_000, term: 2 };
+  const { sentence, rows } = shardPanel(led(7, 1, 1_000), unseen(1, 20_000), node(2, "up", 90_000), late);
+  assert.deepEqual([sentence, rows.at(-1)], ["Led by db-2 for 40 s, term 2.", [60_000, "db-2 elected"]]);
+});
+
 test("the age of a node's verdict is a lower bound if the daemon has not seen its start", () => {
-  assert.equal(nodeAge("up"), "up for at least 10 s");
-  assert.equal(nodeAge("up", "not-reporting", "up"), "up for at least 10 s");
-  assert.equal(nodeAge("up", "partitioned", "not-reporting", "partitioned"), "partitioned for at least 10 s");
-  assert.equal(nodeAge("up", "not-reporting", "dead"), "dead for 10 s");
-  assert.equal(nodeAge("up", "not-reporting", "dead", "up"), "up for 10 s");
+  const talking = (verdict, at) => node(1, verdict, at, { stream: "talking" });
+  const interrupted = (verdict, at) => node(1, verdict, at, { stream: "interrupted" });
+  const stop = [talking("up", 1_000), interrupted("not-reporting", 40_000)];
+  assert.equal(nodeAge(talking("up", 90_000)), "up for at least 10 s");
+  assert.equal(nodeAge(...stop, talking("up", 90_000)), "up for at least 10 s");
+  assert.equal(nodeAge(...stop, interrupted("unreachable", 90_000)), "unreachable for at least 10 s");
+  assert.equal(nodeAge(...stop, talking("partitioned", 85_000), talking("up", 90_000)), "up for at least 10 s");
+  const cutOff = node(1, "not-reporting", 80_000, { stream: "silent" });
+  assert.equal(nodeAge(talking("up", 1_000), cutOff, talking("up", 90_000)), "up for at least 10 s");
+  const dead = node(1, "dead", 80_000, { stream: "closed" });
+  assert.equal(nodeAge(...stop, talking("up", 45_000), dead), "dead for 20 s");
+  assert.equal(nodeAge(talking("up", 1_000), dead, talking("up", 90_000)), "up for 10 s");
 });

@@ -20,6 +20,8 @@ const OMITTED_LEADERSHIP = { leader: undefined, term: null, why: OMITTED };
 const OMITTED_VERDICT = { writes: "unknown", isAtRisk: false, reason: OMITTED, detail: "Loading.", replicas: [] };
 /** The state of a node that is no longer a member, or of a shard that the log no longer has. */
 export const FORGOTTEN = "forgotten";
+/** With these verdicts, a node may be up although the daemon gets no data from it. */
+const MAY_RUN_UNSEEN = ["not-reporting", FORGOTTEN];
 /** These end the history of a shard. They are not drawn. */
 const FORGOTTEN_LEADERSHIP = { leader: undefined, term: null, why: FORGOTTEN };
 const FORGOTTEN_VERDICT = { reason: FORGOTTEN };
@@ -27,6 +29,8 @@ const FORGOTTEN_VERDICT = { reason: FORGOTTEN };
 const MAX_FORMER = 100;
 /** A phase that is this much older than the newest one was restated by a node that had no part in the later phases. */
 const RESTATED_MS = 10_000;
+/** After a restart of the daemon, the verdicts can change for this time while the nodes connect and restate reports. */
+const SETTLING_MS = 30_000;
 /** The kinds of Shard events, in the order of a move. Its phases count them from 1. */
 const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 
@@ -56,6 +60,8 @@ export class ClusterHistory {
   #former = new Set();
   /** By node, since when its stream is closed. */
   #closedAt = new Map();
+  /** By node, the `ValueHistory` of whether the daemon has interrupted its stream, as at a stop. */
+  #interruptions = new Map();
 
   /** Add the first answer of `/api/cluster`. */
   addAnswer({ statuses, omitted = [], complete_from_ms: completeFrom = undefined }) {
@@ -103,18 +109,16 @@ export class ClusterHistory {
     return this.nodes.get(node)?.at(at);
   }
 
-  /**
-   * Whether the verdict about a node at `at` may have held before its start. That is so if the daemon had no data of the
-   * node before, as after a restart of the daemon.
-   */
-  mayVerdictBeOlder(node, at) {
+  /** Whether the verdict that a node has got at `since` may have held before, in a time without data of the node. */
+  mayVerdictBeOlder(node, since) {
     const verdicts = this.nodes.get(node);
-    const index = verdicts?.indexAt(at) ?? -1;
-    if (index < 0) return false;
-    const [verdict, previous, earlier] = [0, 1, 2].map((back) => verdicts.values[index - back]);
-    if (previous === undefined || previous === FORGOTTEN) return true;
-    // A node that was up and has failed is also without data at first. Its verdict then follows within seconds.
-    return previous === "not-reporting" && (verdict === "up" || earlier === verdict || earlier === undefined);
+    let wasUnseen = since - verdicts.times[0] < SETTLING_MS;
+    this.#interruptions.get(node).between(since - SETTLING_MS, since + 1, (_from, _to, isInterrupted) => {
+      wasUnseen ||= isInterrupted;
+    });
+    const index = verdicts.indexAt(since);
+    const mayHaveRun = verdicts.values[index] === "up" && MAY_RUN_UNSEEN.includes(verdicts.values[index - 1]);
+    return wasUnseen || mayHaveRun;
   }
 
   /** When a node that is not up at `at` last stopped being up; or when its history begins. */
@@ -179,6 +183,7 @@ export class ClusterHistory {
     if (verdicts.last !== value) verdicts.push(at, value);
     this.names.set(node, { name, label, watched });
     this.#noteReturn(node, stream, at);
+    this.#noteInterruption(node, stream === "interrupted", at);
     if (value === FORGOTTEN) this.#addFormer(node);
     else this.#former.delete(node);
   }
@@ -187,7 +192,15 @@ export class ClusterHistory {
     this.#former.add(node);
     if (this.#former.size <= MAX_FORMER) return;
     const [oldest] = this.#former;
-    for (const byNode of [this.#former, this.nodes, this.names, this.#closedAt]) byNode.delete(oldest);
+    for (const byNode of [this.#former, this.nodes, this.names, this.#closedAt, this.#interruptions]) {
+      byNode.delete(oldest);
+    }
+  }
+
+  #noteInterruption(node, isInterrupted, at) {
+    if (!this.#interruptions.has(node)) this.#interruptions.set(node, new ValueHistory());
+    const interruptions = this.#interruptions.get(node);
+    if (interruptions.last !== isInterrupted) interruptions.push(at, isInterrupted);
   }
 
   /** A node that sends events again after its stream was closed is a change of the cluster. */

@@ -17,6 +17,8 @@ const MAX_LINES = 14;
 const MAX_EVENTS = 2_000;
 /** These events get no line, because `leaderChanges` reports them. */
 const LEADERSHIP = new Set(["LeaderElected", "StepDown"]);
+/** An election that is reported within this time is listed at the time of its status, in the order of the statuses. */
+const LATE_MS = 2_000;
 const REFRESH_MS = 3_000;
 /** While live, the range reaches this far beyond the shown time, because the daemon's clock can be ahead. */
 const LIVE_AHEAD_MS = 1_000;
@@ -155,8 +157,8 @@ export function leaderChanges(clusterHistory, id, name) {
     if (mayBeOlder || wasSeenOnly(clusterHistory, leader, before !== undefined)) {
       return { at, value, text: `${name(leader)} seen as leader${after}` };
     }
-    // An election can be much older than the first status, as when a node restates it to a daemon without a log.
-    const electedAt = since < times[0] ? since : at;
+    // An election can be much older than its status, as when a node reports it after a restart of the daemon.
+    const electedAt = at - since > LATE_MS ? since : at;
     return { at: electedAt, value, text: `${name(leader)} elected${after}` };
   });
 }
