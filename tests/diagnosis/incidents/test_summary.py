@@ -162,7 +162,7 @@ class EarlierInstantTests(ScriptedTests):
 
     def test_beyond_the_limit_the_history_says_since_when_it_is_exact(self) -> None:
         self.patch(versions, "_CHUNK_BYTES", 1_000)
-        self.patch(versions, "_MAX_PACKED_BYTES", 2_000)
+        self.patch(versions, "_MAX_PACKED_BYTES", 2_500)  # Room for two chunks.
         cluster = self.cluster
         said = {}
         for ms in range(200, 400):
