@@ -49,3 +49,7 @@ class Situation:
     caveat: str = ""
     is_in_doubt: bool = False
     open_elsewhere: int = 0
+
+    def are_all_silenced(self, nodes: Collection[int]) -> bool:
+        """Return whether the silences for nodes cover an incident with these nodes. They cover none without nodes."""
+        return bool(nodes) and self.silenced_nodes.issuperset(nodes)

@@ -93,7 +93,7 @@ class Outbox:
         known = knowledge.confirmed
         is_outage = stake.shards > 0 or known.shards > 0 or stake.stops > known.stops
         concerns_users = is_outage or stake.may_have_lost_data
-        is_planned = bool(notice.nodes) and situation.silenced_nodes.issuperset(notice.nodes) and not concerns_users
+        is_planned = situation.are_all_silenced(notice.nodes) and not concerns_users
         # Problems that were over when a silence ended must not wake anybody while their incident waits to end.
         was_over_within_silence = knowledge.is_muted and notice.is_ending
         is_muted = situation.is_silenced or is_planned or was_over_within_silence

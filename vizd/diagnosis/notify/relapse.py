@@ -85,10 +85,8 @@ def _is_silenced(problem: CriticalProblem, incident: Incident, situation: Situat
     """Return whether the silences for nodes cover a problem: its node is stopped on purpose, or all are silenced."""
     if problem.may_lose_data:
         return False
-    silenced = situation.silenced_nodes
-    is_planned_stop = problem.node in silenced and problem.node in incident.headline.down_nodes
-    are_all_silenced = bool(incident.nodes) and silenced.issuperset(incident.nodes)
-    return is_planned_stop or are_all_silenced
+    is_planned_stop = problem.node in situation.silenced_nodes and problem.node in incident.headline.down_nodes
+    return is_planned_stop or situation.are_all_silenced(incident.nodes)
 
 
 def _danger_of(problems: Iterable[CriticalProblem]) -> Danger:
