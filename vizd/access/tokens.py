@@ -60,7 +60,8 @@ _WORDS = re.compile(
 )
 """Matches a part of a heading between two separators. A random token mixes its cases and digits."""
 _VOWEL = re.compile("[aeiou]", re.IGNORECASE)
-_CONSONANTS = re.compile("[b-df-hj-np-tv-xz]{5}", re.IGNORECASE)
+_CONSONANT_RUN = re.compile("[b-df-hj-np-tv-xz]{5}", re.IGNORECASE)
+"""Matches five consonants in a row, which hardly any English word has."""
 _BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
 _FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
 _NO_TOKEN = f"it contains no token; {_FILE_ADVICE}"
@@ -224,7 +225,7 @@ def _is_heading(token: str) -> bool:
     # Random letters in groups have the form of words. But the groups have equal lengths, and mostly too few vowels.
     has_equal_groups = len(parts) > 2 and len({len(part) for part in parts}) == 1
     vowel_share = len(_VOWEL.findall(token)) / sum(map(len, parts))
-    is_pronounceable = vowel_share >= _LEAST_VOWEL_SHARE and not _CONSONANTS.search(token)
+    is_pronounceable = vowel_share >= _LEAST_VOWEL_SHARE and not _CONSONANT_RUN.search(token)
     return is_pronounceable and not has_equal_groups and all(_WORDS.fullmatch(part) for part in parts)
 
 

@@ -96,7 +96,7 @@ class ShardStorage:
         self._absent_seconds: dict[int, set[int]] = {}
         """For the same nodes, the seconds in which they had no stream, from their first connection on.
 
-        The time before says nothing: after a start without a log, restated elections look like a failover.
+        Earlier seconds must not count as 0: after a start without a log, restated elections look like a failover.
         """
 
     def add_window(self, window: Window) -> None:

@@ -14,7 +14,7 @@ const MAX_ROWS = 15;
 const LEAST_MS = 4_000;
 /** Each span is requested in about this many steps, of whole seconds. */
 const STEPS = 30;
-/** The first and the last step reach beyond a span. With fewer steps than this, that falsifies its values. */
+/** The first and the last step reach beyond a span. With fewer steps than this, that distorts its values. */
 const LEAST_STEPS = 10;
 /** No span can be requested in shorter steps. */
 const FINEST_STEP_MS = 1_000;
@@ -76,7 +76,10 @@ export class Comparison {
     const rows = differences(earlier, later, name).slice(0, MAX_ROWS);
     const [[from, to]] = this.#spans;
     const remark = remarkOn(earlier, later, to - from, rows.length > 0);
-    rebuild(body, [remark, rows], () => [...(remark ? [element("p", remark)] : []), ...rows.map(differenceRow)]);
+    rebuild(body, [remark, rows], () => {
+      const lines = rows.map(differenceRow);
+      return remark ? [element("p", remark), ...lines] : lines;
+    });
   }
 
   async #request(start, end, isHourly) {
