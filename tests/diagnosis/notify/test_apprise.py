@@ -38,6 +38,10 @@ BY_KEY = {
 }
 """By URL: the field with the key, and the field and the value that close an alert."""
 BY_ALIAS = (f"opsgenie://{UUID}", f"jira://{UUID}")
+TEAMS_HOST = "default0a1b.2c.environment.api.powerplatform.invalid"
+"""Apprise accepts an ``https://`` URL for Teams only if its host is named like those of Microsoft."""
+TEAMS_PATH = "/powerautomate/automations/direct/cu/08/workflows/0a1b2c3d/triggers/manual/paths/invoke"
+TEAMS_QUERY = "api-version=1&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=k7-A_b"
 WEBHOOK_SCHEMES = ("json", "jsons", "form", "forms", "xml", "xmls")
 NOT_SENT = (
     "has a parameter in its query that is not sent; to send a parameter, write a minus before its name,"
@@ -207,8 +211,19 @@ class ChatTests(ServiceCase):
             self.assertTrue(text.startswith(OPENING.title) and text.endswith(end), text)
             self.assertEqual(len(text) <= 160, not query)
 
+    def test_teams_gets_the_request_at_the_url_that_it_shows(self) -> None:
+        paths = (TEAMS_PATH, TEAMS_PATH.replace("/cu/08", ""))
+        # Apprise always sends ``sp`` and ``sv``.
+        queries = (TEAMS_QUERY, "api-version=1&sig=k7-A_b")
+        for port, path, query in product((":443", ""), paths, queries):
+            url = f"https://{TEAMS_HOST}{port}{path}?{query}"
+            self.assertIsNone(self.receiver(url).warning, url)
+            self.post(url, OPENING)
+            [request] = self.requests
+            self.assertEqual((request.method, request.url), ("POST", f"https://{TEAMS_HOST}{port}{path}?{TEAMS_QUERY}"))
+
     def test_teams_gets_a_link_without_backslashes(self) -> None:
-        post = self.post("workflows://h.invalid/workflow/signature", OPENING)
+        post = self.post(f"https://{TEAMS_HOST}{TEAMS_PATH}?{TEAMS_QUERY}", OPENING)
         self.assertEqual(post["attachments"][0]["content"]["body"][-1]["text"], OPENING.body)
 
     def test_ntfy_gets_a_priority_unless_the_url_has_one(self) -> None:
