@@ -36,12 +36,14 @@ def generate() -> Iterator[tuple[str, str]]:
 
     # These import the protobuf module, which may have been out of date until now.
     from tools import manual_pages, page_modules, rust_module, samples, tables
+    from tools.grafana.dashboard import dashboard_json
 
     yield "publishers/rust/proto/vizd.proto", _read(f"protos/{PROTO}")
     yield "publishers/rust/src/event_classes.rs", rust_module.rust()
     yield "vizd/page/text/event-texts.js", page_modules.javascript()
     yield "vizd/page/text/symbols.js", page_modules.symbols()
     yield "tests/events/values.json", samples.add_missing_samples(_read("tests/events/values.json"))
+    yield "docs/grafana/norikv-vizd.json", dashboard_json()
     for page in sorted(ROOT.glob("docs/**/*.md")):
         path = str(page.relative_to(ROOT))
         text, count = TABLE.subn(lambda found: found["comment"] + tables.markdown(found["name"]), _read(path))

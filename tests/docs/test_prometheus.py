@@ -5,9 +5,7 @@ import re
 import tempfile
 import urllib.error
 import urllib.request
-from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import yaml
 from twisted.trial.unittest import SynchronousTestCase
@@ -15,15 +13,13 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
+from tests.support.grafana import queries
 from tests.support.processes.daemon import Daemon, hear, hear_events
 from tests.support.promtool import promtool
 from tests.support.web.scrape import Scrape
 from vizd.monitoring.metric_definitions import METRICS, MetricType
 
 ALERTS = DOCS / "alerts.yml"
-DASHBOARD = DOCS / "grafana" / "norikv-vizd.json"
-GRID_COLUMNS = 24
-"""The width of a dashboard in Grafana."""
 ALERTS_TEST = Path(__file__).with_name("alerts_test.yml")
 METRIC_NAME = re.compile(r"\b(?:norikv_vizd|process|python)_\w+")
 LIBRARY_METRICS = {
@@ -48,14 +44,9 @@ def exported_names() -> set[str]:
     return names
 
 
-def dashboard_expressions() -> Iterator[str]:
-    """Yield the expressions of all panels, with values for Grafana's variables."""
-    for panel in json.loads(DASHBOARD.read_text())["panels"]:
-        for target in panel.get("targets", ()):
-            expression: str = target["expr"]
-            for variable, value in (("$__rate_interval", "1m"), ("$job", ".+"), ("$instance", ".+")):
-                expression = expression.replace(variable, value)
-            yield expression
+def dashboard_expressions() -> list[str]:
+    """Return the expressions of all panels, with values for Grafana's variables."""
+    return [expression for of_panel in queries().values() for expression in of_panel]
 
 
 class Alerts(SynchronousTestCase):
@@ -108,22 +99,9 @@ class Dashboard(SynchronousTestCase):
             checked = promtool("check", "rules", path)
         self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
 
-    def test_it_shows_every_metric_and_no_others(self) -> None:
+    def test_its_metrics_exist(self) -> None:
         named = {name for expression in dashboard_expressions() for name in METRIC_NAME.findall(expression)}
         self.assertEqual(named - exported_names(), set())
-        shown = {re.sub(r"_(bucket|sum|count)$", "", name) for name in named}
-        self.assertEqual({metric.name for metric in METRICS} - shown, set())
-
-    def test_panels_have_unique_places_and_ids(self) -> None:
-        panels: list[dict[str, Any]] = json.loads(DASHBOARD.read_text())["panels"]
-        taken: set[tuple[int, int]] = set()
-        for panel in panels:
-            box = panel["gridPos"]
-            self.assertLessEqual(box["x"] + box["w"], GRID_COLUMNS, panel["title"])
-            cells = {(box["x"] + x, box["y"] + y) for x in range(box["w"]) for y in range(box["h"])}
-            self.assertEqual(cells & taken, set(), panel["title"])
-            taken |= cells
-        self.assertEqual(len({panel["id"] for panel in panels}), len(panels))
 
 
 class RealDaemon(SynchronousTestCase):

@@ -1,0 +1,189 @@
+"""What the Grafana dashboard shows while the cluster, a daemon or a scrape fails."""
+
+from collections.abc import Mapping, Sequence
+
+from tests.support.grafana import Labels, QueryTestCase, expectation, input_series, panels, queries
+from vizd.diagnosis.verdicts.status import VERDICTS, WRITES_REASONS
+
+SCRAPE_INTERVAL_S = 15
+DEAD = "Nodes dead or unreachable"
+MISSING = "Nodes missing or partitioned"
+STOPPED = "Shards without writes"
+AT_RISK = "Shards at risk"
+CRITICAL = "Critical findings"
+COUNTS = (DEAD, MISSING, STOPPED, AT_RISK, CRITICAL)
+"""The titles of the tiles that count problems."""
+ALL_CLEAR = dict.fromkeys(COUNTS, 0)
+NOT_KNOWN = dict.fromkeys(COUNTS)
+
+Scraped = list[dict[str, str]]
+
+
+def daemon(
+    name: str = "a",
+    log: str = "shared",
+    nodes: Mapping[str, int] = {"up": 5},
+    shards: Mapping[str, int] = {"majority": 24},
+    at_risk: int = 0,
+    is_stale: bool = False,
+) -> Scraped:
+    """Return one scrape of a daemon, at the time 0.
+
+    :param nodes: by their verdict.
+    :param shards: by their ``writes_reason``.
+    """
+
+    def gauge(metric: str, value: int, **labels: str) -> dict[str, str]:
+        return input_series(f"norikv_vizd_{metric}", name, labels, str(value))
+
+    reasons = {**WRITES_REASONS, "stale": "unknown"}
+    return [
+        input_series("up", name, {}, "1"),
+        gauge("log_info", 1, log=log),
+        gauge("stale", int(is_stale)),
+        gauge("shards_at_risk", at_risk),
+        gauge("findings_open", 0, rule="node-dead", severity="critical"),
+        *[gauge("nodes", nodes.get(verdict, 0), verdict=verdict) for verdict in (*VERDICTS, "stale")],
+        *[gauge("shards", shards.get(reason, 0), writes=writes, reason=reason) for reason, writes in reasons.items()],
+    ]
+
+
+def stale_daemon(name: str = "a", dead: int = 0) -> Scraped:
+    return daemon(name, nodes={"stale": 5 - dead, "dead": dead}, shards={"stale": 24}, is_stale=True)
+
+
+def value_of(title: str, text: str) -> int:
+    """Return the value that a tile shows as a text."""
+    [tile] = [panel for panel in panels() if panel["title"] == title]
+    [mapping] = tile["fieldConfig"]["defaults"]["mappings"]
+    [value] = [value for value, result in mapping["options"].items() if result["text"] == text]
+    return int(value)
+
+
+class FirstScreenTests(QueryTestCase):
+    def check_tiles(self, scraped: Scraped, data: str, counts: Mapping[str, int | None]) -> None:
+        """Assert the text of the tile "Data", and the values of the others. ``None`` is "not known"."""
+        by_title = queries()
+        expectations = []
+        for title, value in {"Data": value_of("Data", data), **counts}.items():
+            [query] = by_title[title]
+            results = [] if value is None else [({}, value)]
+            expectations.append(expectation(query, results, at_s=0))
+        [incidents] = by_title["Open incidents"]
+        warning = ({"severity": "unknown"}, 1)
+        rows = [] if data == "current" else [warning]
+        expectations.append(expectation(f"count by (severity) ({incidents})", rows, at_s=0))
+        self.check(scraped, expectations, SCRAPE_INTERVAL_S)
+
+    def test_a_healthy_cluster_gets_an_all_clear(self) -> None:
+        self.check_tiles(daemon(), "current", ALL_CLEAR)
+
+    def test_an_outage_is_counted(self) -> None:
+        outage = daemon(nodes={"up": 3, "dead": 2}, shards={"majority": 18, "no-majority": 5, "no-leader": 1})
+        self.check_tiles(outage, "current", ALL_CLEAR | {DEAD: 2, STOPPED: 6})
+
+    def test_an_outage_without_proof_is_not_shown_as_no_deaths_and_no_stops(self) -> None:
+        frozen = daemon(nodes={"up": 3, "not-reporting": 2}, shards={"majority": 18, "leader-unseen": 6}, at_risk=6)
+        self.check_tiles(frozen, "current", ALL_CLEAR | {DEAD: None, MISSING: 2, STOPPED: None, AT_RISK: 6})
+
+    def test_a_planned_stop_is_neither_an_outage_nor_an_all_clear(self) -> None:
+        stopped = daemon(nodes={"left": 5}, shards={"left": 24})
+        self.check_tiles(stopped, "current", ALL_CLEAR | {STOPPED: value_of(STOPPED, "planned stop")})
+
+    def test_without_a_shard_that_takes_writes_the_stops_are_not_known(self) -> None:
+        self.check_tiles(daemon(shards={"not-open": 24}), "current", ALL_CLEAR | {STOPPED: None})
+
+    def test_a_daemon_without_nodes_gives_no_all_clear(self) -> None:
+        self.check_tiles(daemon(nodes={}, shards={}), "no nodes", NOT_KNOWN)
+
+    def test_a_stale_daemon_gives_no_all_clear(self) -> None:
+        self.check_tiles(stale_daemon(), "stale", NOT_KNOWN)
+
+    def test_a_stale_daemon_keeps_its_last_problems(self) -> None:
+        self.check_tiles(stale_daemon(dead=2), "stale", NOT_KNOWN | {DEAD: 2})
+
+    def test_a_daemon_that_does_not_answer_gives_no_all_clear(self) -> None:
+        self.check_tiles([input_series("up", "a", {}, "0")], "no answer", NOT_KNOWN)
+
+    def test_another_program_at_its_address_gives_no_all_clear(self) -> None:
+        self.check_tiles([input_series("up", "a", {}, "1")], "no answer", NOT_KNOWN)
+
+    def test_without_a_target_there_is_no_all_clear(self) -> None:
+        self.check_tiles([], "no daemon", NOT_KNOWN)
+
+    def test_a_healthy_cluster_gives_no_all_clear_for_one_whose_daemon_is_down(self) -> None:
+        self.check_tiles([*daemon("a"), input_series("up", "b", {}, "0")], "no answer", NOT_KNOWN)
+
+    def test_an_outage_is_counted_while_another_daemon_is_down(self) -> None:
+        outage = daemon("a", nodes={"up": 3, "dead": 2})
+        self.check_tiles([*outage, input_series("up", "b", {}, "0")], "no answer", NOT_KNOWN | {DEAD: 2})
+
+    def test_a_stale_daemon_does_not_count_beside_a_current_one_with_the_same_log(self) -> None:
+        for stale, current in ("ab", "ba"):
+            scraped = [*stale_daemon(stale, dead=2), *daemon(current, nodes={"up": 4, "dead": 1})]
+            self.check_tiles(scraped, "stale", NOT_KNOWN | {DEAD: 1})
+
+
+def running(last_scrape: int) -> Scraped:
+    """Return the series that say that daemon "a" has a log and is not stale. It answers the scrapes from number 0."""
+    return [
+        input_series("norikv_vizd_log_info", "a", {"log": "own"}, f"1x{last_scrape} stale"),
+        input_series("norikv_vizd_stale", "a", {}, f"0x{last_scrape} stale"),
+    ]
+
+
+class StepTests(QueryTestCase):
+    def check_bars(self, scraped: Scraped, query: str, labels: Labels, step_s: int, bars: Sequence[int]) -> None:
+        """Assert the values of a series in consecutive steps. The first one ends a step after the first scrape."""
+        # As in a real Prometheus, the scrapes are not exactly at the ends of steps.
+        first_end_s = step_s + 1
+        expectations = [
+            expectation(query, [(labels, value)] if value else [], at_s=first_end_s + index * step_s)
+            for index, value in enumerate(bars)
+        ]
+        self.check(scraped, expectations, SCRAPE_INTERVAL_S)
+
+    def check_failed_heartbeats(self, counter: str, bars: Sequence[int], step_s: int = SCRAPE_INTERVAL_S) -> None:
+        failed = {"result": "failed"}
+        [query] = queries(step_s)["Heartbeats"]
+        self.check_bars(
+            [input_series("norikv_vizd_heartbeats_total", "a", failed, counter)], query, failed, step_s, bars
+        )
+
+    def test_a_long_step_shows_an_outage_of_one_scrape(self) -> None:
+        dead, up = {"verdict": "dead"}, {"verdict": "up"}
+        scraped = [
+            *running(last_scrape=40),
+            input_series("norikv_vizd_nodes", "a", dead, "0x5 2 0x33"),
+            input_series("norikv_vizd_nodes", "a", up, "5x5 3 5x33"),
+        ]
+        not_up_query, up_query = queries(step_s=300)["Nodes by verdict"]
+        self.check_bars(scraped, not_up_query, dead, step_s=300, bars=[2, 0])
+        self.check_bars(scraped, up_query, up, step_s=300, bars=[3, 5])
+
+    def test_a_step_between_two_scrapes_has_the_last_value(self) -> None:
+        up = {"verdict": "up"}
+        scraped = [*running(last_scrape=1), input_series("norikv_vizd_nodes", "a", up, "5 3")]
+        _, query = queries(step_s=5)["Nodes by verdict"]
+        self.check_bars(scraped, query, up, step_s=5, bars=[5, 5, 3, 3])
+
+    def test_a_long_step_shows_a_loss_just_before_the_daemon_stops(self) -> None:
+        node = {"node": "one"}
+        scraped = [*running(last_scrape=3), input_series("norikv_vizd_events_lost_total", "a", node, "0 0 0 84 stale")]
+        [query] = queries(step_s=300)["Events lost, by node"]
+        self.check_bars(scraped, query, node, step_s=300, bars=[84, 0])
+
+    def test_a_rare_event_is_in_exactly_one_bar(self) -> None:
+        self.check_failed_heartbeats("7 7 8 8 8 11 11", bars=[0, 1, 0, 0, 3, 0])
+
+    def test_a_long_step_has_the_sum_of_its_events(self) -> None:
+        self.check_failed_heartbeats("7 7 8 8 9 9 9 9 12", bars=[2, 3], step_s=60)
+
+    def test_the_first_value_of_a_new_counter_is_shown(self) -> None:
+        self.check_failed_heartbeats("_ _ 2 2", bars=[0, 2, 0])
+
+    def test_a_restart_of_the_daemon_shows_only_the_new_events(self) -> None:
+        self.check_failed_heartbeats("7 7 stale 2 2", bars=[0, 0, 2, 0])
+
+    def test_failed_scrapes_do_not_repeat_earlier_events(self) -> None:
+        self.check_failed_heartbeats("7 7 stale _ _ 8", bars=[0, 0, 0, 0, 1])

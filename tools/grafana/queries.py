@@ -1,0 +1,112 @@
+"""The parts of the dashboard's queries, in PromQL.
+
+A *step* is the time between two points of a plot, which Grafana calls ``$__interval``.
+"""
+
+from enum import IntEnum
+
+__all__ = [
+    "DataState",
+    "data_state",
+    "highest_in_step",
+    "if_current",
+    "increase_in_step",
+    "lowest_in_step",
+    "metric",
+    "once_per_log",
+    "p99",
+    "rate",
+    "selected",
+]
+
+_STALE_PENALTY_S = 3_600
+"""Is subtracted from the time of a stale daemon's scrape. Prometheus looks back for only 5 minutes, so any daemon that
+is not stale then has a newer one."""
+_LONGEST_SCRAPE_GAP = "1h"
+"""How far a query looks for the previous value of a counter. A longer range makes each step more expensive."""
+
+
+class DataState(IntEnum):
+    """Whether the dashboard knows the present state of the cluster. A higher value is worse."""
+
+    CURRENT = 0
+    NO_NODES = 1
+    STALE = 2
+    NO_ANSWER = 3
+    NO_TARGET = 4
+
+
+def selected(name: str, *matchers: str) -> str:
+    """Return the selector of a metric, for the daemons that the dashboard's variables select."""
+    all_matchers = ['job=~"$job"', 'instance=~"$instance"', *matchers]
+    return name + "{" + ", ".join(all_matchers) + "}"
+
+
+def metric(name: str, *matchers: str) -> str:
+    """Return ``selected`` for one of the daemon's own metrics. ``name`` is without their prefix."""
+    return selected(f"norikv_vizd_{name}", *matchers)
+
+
+def once_per_log(query: str) -> str:
+    """Return the series of one daemon for each log, with the label ``log`` added.
+
+    Daemons that share a log export the same values, but are scraped at different times, and one of them can be stale.
+    A combination of their series could count a node both as up and as dead. So only the daemon with the newest scrape
+    counts. A stale one counts only if there is no other, and so does one that has stopped during the step.
+    """
+    # After a restart, Prometheus can have the old and the new log of a daemon for 5 minutes.
+    scrape_times = f"topk by (job, instance) (1, timestamp({metric('log_info')}))"
+    answering = f"{scrape_times} - on (job, instance) group_left () {_STALE_PENALTY_S} * {metric('stale')}"
+    # These have the value 1, which is lower than any time.
+    stopped = f"topk by (job, instance) (1, last_over_time({metric('log_info')}[$__interval]))"
+    chosen = f"group by (job, instance, log) (topk by (log) (1, {answering} or on (job, instance) {stopped}))"
+    return f"({query}) * on (job, instance) group_left (log) {chosen}"
+
+
+def highest_in_step(gauge: str) -> str:
+    """Return the highest sample of each step, so that a plot of a day still has an outage of a minute."""
+    # A step can be shorter than the scrape interval, and then has no sample of its own.
+    return f"max_over_time({gauge}[$__interval]) or {gauge}"
+
+
+def lowest_in_step(gauge: str) -> str:
+    """Return the lowest sample of each step, like ``highest_in_step``."""
+    return f"min_over_time({gauge}[$__interval]) or {gauge}"
+
+
+def increase_in_step(counter: str) -> str:
+    """Return by how much a counter has risen in each step, as a whole number.
+
+    ``increase()`` does not suit rare events. It extrapolates, it ignores the first value of a new series, and with
+    ``$__rate_interval`` it shows one event in several steps.
+    """
+    present = f"last_over_time({counter}[$__interval])"
+    previous = f"last_over_time({counter}[{_LONGEST_SCRAPE_GAP}] offset $__interval)"
+    # A counter that is new, or has fallen at a restart, has risen from 0.
+    return f"{present} - {previous} >= 0 or {present}"
+
+
+def rate(counter: str) -> str:
+    """Return the increase of a counter per second."""
+    return f"rate({counter}[$__rate_interval])"
+
+
+def p99(histogram_name: str) -> str:
+    """Return the 99th percentile of one of the daemon's histograms, over all selected daemons."""
+    buckets = metric(f"{histogram_name}_bucket")
+    return f"histogram_quantile(0.99, sum by (le) ({rate(buckets)}))"
+
+
+def data_state() -> str:
+    """Return the worst ``DataState`` of the selected daemons. There is always one result, without labels."""
+    stale = f"{DataState.STALE} * {metric('stale')} > 0"
+    no_nodes_or_current = f"sum by (job, instance) ({metric('nodes')}) == bool 0"
+    # `up` is 1 if another program answers the scrape, so its value does not matter.
+    no_answer = f"{DataState.NO_ANSWER} * group by (job, instance) ({selected('up')})"
+    first_that_applies = " or on (job, instance) ".join([stale, no_nodes_or_current, no_answer])
+    return f"max({first_that_applies}) or vector({DataState.NO_TARGET})"
+
+
+def if_current(query: str) -> str:
+    """Return the result of a query while the data is current, and otherwise nothing."""
+    return f"({query}) and on () ({data_state()}) == {DataState.CURRENT}"
