@@ -115,6 +115,16 @@ class LayoutTests(SynchronousTestCase):
         for panel in (*panels_of_type("stat"), panel_titled("Open incidents")):
             self.assertTrue(panel in first_screen, panel["title"])
 
+    def test_a_tile_shows_the_present_value_of_its_query(self) -> None:
+        for tile in panels_of_type("stat"):
+            [target] = tile["targets"]
+            self.assertIs(target["instant"], True, tile["title"])
+            self.assertEqual(tile["options"]["reduceOptions"]["calcs"], ["last"], tile["title"])
+
+    def test_the_table_has_a_row_for_each_present_incident(self) -> None:
+        [target] = panel_titled("Open incidents")["targets"]
+        self.assertEqual((target["instant"], target["format"]), (True, "table"))
+
     def test_the_rows_about_the_daemon_are_last_and_collapsed(self) -> None:
         rows = [panel for panel in dashboard()["panels"] if panel["type"] == "row"]
         self.assertEqual(
@@ -159,11 +169,23 @@ class ColorTests(SynchronousTestCase):
                 self.assert_fixed(color, NEITHER, panel["title"])
             self.assertEqual(len({color["fixedColor"] for color in colors}), 10, panel["title"])
 
-    def test_no_series_is_green_by_default(self) -> None:
+    def test_only_the_series_that_mean_health_are_green(self) -> None:
         for panel in panels_of_type("timeseries"):
-            color = panel["fieldConfig"]["defaults"]["color"]
-            self.assertEqual(color["mode"], "shades", panel["title"])
-            self.assertNotEqual(meaning_of(color["fixedColor"]), HEALTH, panel["title"])
+            default = panel["fieldConfig"]["defaults"]["color"]
+            self.assertEqual(default["mode"], "shades", panel["title"])
+            self.assertNotEqual(meaning_of(default["fixedColor"]), HEALTH, panel["title"])
+            legends = {target["refId"]: target["legendFormat"] for target in panel["targets"]}
+            for override in panel["fieldConfig"]["overrides"]:
+                [setting] = override["properties"]
+                if setting["id"] == "color" and meaning_of(setting["value"]["fixedColor"]) == HEALTH:
+                    query_or_pattern = override["matcher"]["options"]
+                    name = legends.get(query_or_pattern, query_or_pattern)
+                    self.assertRegex(name, r"\b(up|yes|sent|success)(\$/)?$", panel["title"])
+
+    def test_the_tile_data_is_red_while_a_daemon_is_down_or_stale(self) -> None:
+        [mapping] = panel_titled("Data")["fieldConfig"]["defaults"]["mappings"]
+        red = {result["text"] for result in mapping["options"].values() if meaning_of(result["color"]) == TROUBLE}
+        self.assertEqual(red, {"stale", "no answer", "no daemon"})
 
     def test_a_tile_is_green_only_for_a_count_of_0(self) -> None:
         for tile in panels_of_type("stat"):
@@ -174,10 +196,6 @@ class ColorTests(SynchronousTestCase):
             for mapping in defaults.get("mappings", ()):
                 meanings = {meaning_of(result["color"]) for result in mapping["options"].values()}
                 self.assertNotIn(HEALTH, meanings, tile["title"])
-
-    def test_a_tile_does_not_show_an_earlier_value(self) -> None:
-        for tile in panels_of_type("stat"):
-            self.assertEqual([target.get("instant") for target in tile["targets"]], [True], tile["title"])
 
 
 class PlotTests(SynchronousTestCase):
@@ -217,6 +235,12 @@ class TextTests(SynchronousTestCase):
     def test_an_empty_panel_says_why(self) -> None:
         for panel in panels():
             self.assertTrue(panel["fieldConfig"]["defaults"].get("noValue"), panel["title"])
+
+    def test_a_plot_that_is_empty_in_normal_use_does_not_blame_the_daemon(self) -> None:
+        for plot in panels_of_type("timeseries"):
+            query = plot["targets"][0]["expr"]
+            if query.endswith("> 0") or re.search("_node_|_certificate_", query):
+                self.assertNotIn("answered", plot["fieldConfig"]["defaults"]["noValue"], plot["title"])
 
     def test_a_gap_in_a_series_does_not_get_the_text_of_the_empty_plot(self) -> None:
         for plot in panels_of_type("timeseries"):

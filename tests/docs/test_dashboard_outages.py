@@ -124,12 +124,45 @@ class FirstScreenTests(QueryTestCase):
             self.check_tiles(scraped, "stale", NOT_KNOWN | {DEAD: 1})
 
 
-def running(last_scrape: int) -> Scraped:
-    """Return the series that say that daemon "a" has a log and is not stale. It answers the scrapes from number 0."""
+def running(last_scrape: int, name: str = "a", first_scrape: int = 0) -> Scraped:
+    """Return the series that say that a daemon has the shared log, and is not stale. The scrapes are numbered."""
+    before = "_ " * first_scrape
+    repetitions = last_scrape - first_scrape
     return [
-        input_series("norikv_vizd_log_info", "a", {"log": "own"}, f"1x{last_scrape} stale"),
-        input_series("norikv_vizd_stale", "a", {}, f"0x{last_scrape} stale"),
+        input_series("norikv_vizd_log_info", name, {"log": "shared"}, f"{before}1x{repetitions} stale"),
+        input_series("norikv_vizd_stale", name, {}, f"{before}0x{repetitions} stale"),
     ]
+
+
+NODE = {"node": "one", "number": "1"}
+RISES, FALLS = "2x5 9 2x13", "9x5 2 9x13"
+"""Twenty scrapes of a gauge, of which only one has a problem."""
+BRIEF_PROBLEMS = [
+    ("Nodes by verdict", 0, "nodes", {"verdict": "dead"}, RISES),
+    ("Nodes by verdict", 1, "nodes", {"verdict": "up"}, FALLS),
+    ("Shards by writes", 0, "shards", {"writes": "no", "reason": "no-leader"}, RISES),
+    ("Shards by writes", 1, "shards_at_risk", {}, RISES),
+    ("Shards by writes", 2, "shards", {"writes": "unknown", "reason": "electing"}, RISES),
+    ("Shards by writes", 3, "shards", {"writes": "yes", "reason": "majority"}, FALLS),
+    ("Open findings", 0, "findings_open", {"rule": "node-dead", "severity": "critical"}, RISES),
+    ("Open findings", 1, "findings_open", {"rule": "node-lossy", "severity": "warning"}, RISES),
+    ("Shards with unknown writes, by reason", 0, "shards", {"writes": "unknown", "reason": "stalled"}, RISES),
+    ("Fsync time (p99), by node", 0, "node_fsync_seconds", NODE | {"rank": "0.99"}, RISES),
+    ("Disk probe time, by node", 0, "node_disk_probe_seconds", NODE, RISES),
+    ("Free disk space, by node", 0, "node_disk_free_bytes", NODE, FALLS),
+    ("Requests, by outcome", 0, "node_requests_per_second", NODE | {"status": "error"}, RISES),
+    ("Requests, by outcome", 1, "node_operations_per_second", NODE | {"status": "unanswered"}, RISES),
+    ("Requests, by outcome", 2, "node_requests_per_second", NODE | {"status": "success"}, FALLS),
+    (
+        "Failed or unanswered writes, by node",
+        0,
+        "node_operations_per_second",
+        NODE | {"operation": "write", "status": "error"},
+        RISES,
+    ),
+    ("Mean request time, by node", 0, "node_request_mean_seconds", NODE, RISES),
+]
+"""The title of a plot, the index of one of its queries, and the metric, the labels and the values that it reads."""
 
 
 class StepTests(QueryTestCase):
@@ -150,16 +183,36 @@ class StepTests(QueryTestCase):
             [input_series("norikv_vizd_heartbeats_total", "a", failed, counter)], query, failed, step_s, bars
         )
 
-    def test_a_long_step_shows_an_outage_of_one_scrape(self) -> None:
-        dead, up = {"verdict": "dead"}, {"verdict": "up"}
+    def test_a_long_step_shows_a_problem_of_one_scrape(self) -> None:
+        by_title = queries(step_s=300)
+        scraped, expectations = [], []
+        for number, (title, index, metric, labels, values) in enumerate(BRIEF_PROBLEMS):
+            # Each case has its own daemon, so that one run of promtool checks all of them.
+            name = f"daemon-{number}"
+            scraped += running(last_scrape=20, name=name)
+            scraped.append(input_series(f"norikv_vizd_{metric}", name, labels, values))
+            # Two of the queries subtract or divide by one of these.
+            for other, other_labels, value in (("shards_at_risk", {}, 0), ("node_disk_size_bytes", NODE, 1)):
+                if other != metric:
+                    scraped.append(input_series(f"norikv_vizd_{other}", name, other_labels, f"{value}x20"))
+            query = by_title[title][index].replace('instance=~".+"', f'instance="{name}"')
+            worst = 9 if values == RISES else 2
+            expectations.append(expectation(f"sum({query})", [({}, worst)], at_s=301))
+        self.check(scraped, expectations, SCRAPE_INTERVAL_S)
+
+    def test_a_long_step_shows_what_only_one_daemon_of_a_log_has_seen(self) -> None:
+        dead, node = {"verdict": "dead"}, {"node": "one"}
         scraped = [
-            *running(last_scrape=40),
-            input_series("norikv_vizd_nodes", "a", dead, "0x5 2 0x33"),
-            input_series("norikv_vizd_nodes", "a", up, "5x5 3 5x33"),
+            *running(last_scrape=18, name="a"),
+            input_series("norikv_vizd_nodes", "a", dead, "0x5 2 0x11 stale"),
+            input_series("norikv_vizd_events_lost_total", "a", node, "0x5 84x12 stale"),
+            *running(first_scrape=15, last_scrape=20, name="b"),
+            input_series("norikv_vizd_nodes", "b", dead, "_x15 0x5"),
+            input_series("norikv_vizd_events_lost_total", "b", node, "_x15 0x5"),
         ]
-        not_up_query, up_query = queries(step_s=300)["Nodes by verdict"]
-        self.check_bars(scraped, not_up_query, dead, step_s=300, bars=[2, 0])
-        self.check_bars(scraped, up_query, up, step_s=300, bars=[3, 5])
+        by_title = queries(step_s=300)
+        self.check_bars(scraped, by_title["Nodes by verdict"][0], dead, step_s=300, bars=[2])
+        self.check_bars(scraped, by_title["Events lost, by node"][0], node, step_s=300, bars=[84])
 
     def test_a_step_between_two_scrapes_has_the_last_value(self) -> None:
         up = {"verdict": "up"}
@@ -187,3 +240,10 @@ class StepTests(QueryTestCase):
 
     def test_failed_scrapes_do_not_repeat_earlier_events(self) -> None:
         self.check_failed_heartbeats("7 7 stale _ _ 8", bars=[0, 0, 0, 0, 1])
+
+    def test_a_counter_that_returns_long_after_a_restart_begins_at_0(self) -> None:
+        # A reason has no series until its first refusal.
+        reason = {"reason": "host"}
+        refusals = input_series("norikv_vizd_refusals_total", "a", reason, "3 3 stale _ _ 3 3")
+        [query] = queries()["Refusals, by reason"]
+        self.check_bars([*running(last_scrape=6), refusals], query, reason, SCRAPE_INTERVAL_S, bars=[0, 0, 0, 0, 3, 0])

@@ -193,8 +193,9 @@ PANELS: dict[str, list[Truth | Arithmetic]] = {
         Arithmetic(by_node("node_disk_free_bytes"), operator.truediv, by_node("node_disk_size_bytes"))
     ],
     "Requests, by outcome": [
-        Truth("node_requests_per_second", by="status"),
+        Truth("node_requests_per_second", by="status", where={"status": "error|unanswered"}),
         Truth("node_operations_per_second", by="status", where={"status": "unanswered"}),
+        Truth("node_requests_per_second", by="status", where={"status": "success"}),
     ],
     "Failed or unanswered writes, by node": [
         by_node("node_operations_per_second", operation="write", status="error|unanswered")
@@ -282,6 +283,19 @@ class DashboardValuesTests(QueryTestCase):
         until_restart = f"1x{MINUTES - 2}"
         previous_logs = [input_series("norikv_vizd_log_info", daemon, {"log": "old"}, until_restart) for daemon in LOGS]
         self.check_all_panels([*previous_logs, *all_series()])
+
+    def test_a_new_label_of_the_targets_does_not_double_the_cluster(self) -> None:
+        # After a restart of Prometheus with other labels, it has both series for 5 minutes.
+        scraped = list(all_series())
+        relabelled = [old | {"series": old["series"].replace("{", '{team="db", ')} for old in scraped]
+        by_title = queries(step_s=STEP_S, rate_interval_s=RATE_INTERVAL_S)
+        expectations = [
+            expectation(query, truth.lines(), at_s=MINUTES * 60)
+            for title, truths in PANELS.items()
+            for query, truth in zip(by_title[title], truths, strict=True)
+            if "norikv_vizd_log_info" in query
+        ]
+        self.check([*scraped, *relabelled], expectations, interval_s=60)
 
     def test_a_rate_has_a_value_with_the_scrape_interval_of_the_manual(self) -> None:
         [interval] = re.findall(r"scrape_interval: (\d+)s", (DOCS / "howto/alerts.md").read_text())

@@ -2,43 +2,35 @@
 
 from tools.grafana import colors
 from tools.grafana.panels import Bars, IncidentTable, Lines, Row, Series, Tile
-from tools.grafana.queries import (
-    DataState,
-    data_state,
-    highest_in_step,
-    if_current,
-    lowest_in_step,
-    metric,
-    once_per_log,
-)
+from tools.grafana.queries import DataState, data_state, if_current, log_highest, log_latest, log_lowest
 from vizd.diagnosis.verdicts.status import WRITES_REASONS
 
 __all__ = ["CLUSTER_ROWS", "by_node"]
 
 _PLANNED_STOP = -1
 """The value of the tile "Shards without writes" if only shards whose nodes have all left take no writes."""
-_WORST_OF_A_BAR = "A bar of several scrapes has the worst count of each series, so a stack can exceed the total."
+_WORST_OF_A_BAR = "A bar of several scrapes has the worst value of each series, so a stack can differ from the total."
 _ONLY_WATCHED = "No request was reported in this time. Only watched nodes (--watch) report them."
 _ONLY_PROBED = "No probe of a disk was reported in this time. Probes are optional."
 
 
 def by_node(query: str) -> Series:
-    """Return a series for each node, from a query about the log whose results have ``node`` and ``number``."""
+    """Return a series for each node, from a query whose results have ``log``, ``node`` and ``number``."""
     return Series(
-        query=f"sum by (log, node, number) ({once_per_log(query)})",
+        query=f"sum by (log, node, number) ({query})",
         legend="{{node}} (#{{number}})",
         color=("number", colors.NODES),
     )
 
 
-def _total(query: str) -> str:
-    """Return the sum of a query about the log."""
-    return f"sum({once_per_log(query)})"
+def _count(name: str, *matchers: str) -> str:
+    """Return the present sum of a metric over all clusters."""
+    return f"sum({log_latest(name, *matchers)})"
 
 
 def _totals(labels: str, query: str) -> str:
-    """Return the sums of a query about the log by some labels. Sums of 0 are left out, to keep the legend short."""
-    return f"sum by ({labels}) ({once_per_log(query)}) > 0"
+    """Return the sums of a query by some labels. Sums of 0 are left out, to keep the legend short."""
+    return f"sum by ({labels}) ({query}) > 0"
 
 
 def _problems(count: str, all_clear: str = "vector(0)") -> str:
@@ -50,23 +42,23 @@ def _problems(count: str, all_clear: str = "vector(0)") -> str:
 
 
 def _dead_nodes() -> str:
-    dead = _total(metric("nodes", 'verdict=~"dead|unreachable"'))
-    missing = _total(metric("nodes", 'verdict="not-reporting"'))
+    dead = _count("nodes", 'verdict=~"dead|unreachable"')
+    missing = _count("nodes", 'verdict="not-reporting"')
     return _problems(dead, all_clear=f"vector(0) unless {missing} > 0")
 
 
 def _shards_without_writes() -> str:
-    stopped = _total(metric("shards", 'writes="no"', 'reason!="left"'))
-    left = _total(metric("shards", 'reason="left"'))
-    writing = _total(metric("shards", 'writes="yes"'))
-    at_risk = _total(metric("shards_at_risk"))
+    stopped = _count("shards", 'writes="no"', 'reason!="left"')
+    left = _count("shards", 'reason="left"')
+    writing = _count("shards", 'writes="yes"')
+    at_risk = _count("shards_at_risk")
     planned_stop = f"vector({_PLANNED_STOP}) and {left} > 0"
     none_stopped = f"vector(0) and {writing} > 0"
     return _problems(stopped, all_clear=f"({planned_stop} or {none_stopped}) unless {at_risk} > 0")
 
 
 def _open_incidents() -> str:
-    incidents = f"max by (severity, title, id, instance) ({once_per_log(metric('incident_info'))})"
+    incidents = f"max by (severity, title, id, instance) ({log_latest('incident_info')})"
     # Without this row, a daemon that is down would leave the same empty table as a healthy cluster.
     warning = f"({data_state()}) > {DataState.CURRENT}"
     texts = {"severity": "unknown", "title": "Incidents can be missing here. See the tile Data."}
@@ -76,43 +68,44 @@ def _open_incidents() -> str:
 
 
 def _shards_by_writes() -> list[Series]:
-    stopped = highest_in_step(metric("shards", 'writes="no"'))
-    unknown = metric("shards", 'writes="unknown"')
-    writing = lowest_in_step(metric("shards", 'writes="yes"'))
-    at_risk = metric("shards_at_risk")
+    stopped = log_highest("shards", 'writes="no"')
+    unknown = log_highest("shards", 'writes="unknown"')
+    writing = log_lowest("shards", 'writes="yes"')
+    at_risk = log_highest("shards_at_risk")
     stop_colors = {"no-majority": colors.CRITICAL, "no-leader": "dark-red", "left": colors.NEUTRAL}
     return [
         Series(_totals("writes, reason", stopped), "{{writes}}: {{reason}}", ("reason", stop_colors)),
-        Series(f"{_total(highest_in_step(at_risk))} > 0", "unknown: at risk", colors.WARNING),
-        Series(f"{_total(unknown)} - {_total(at_risk)} > 0", "unknown: other", colors.UNKNOWN),
-        Series(f"{_total(writing)} > 0", "yes", colors.HEALTHY),
+        Series(f"sum({at_risk}) > 0", "unknown: at risk", colors.WARNING),
+        Series(f"sum({unknown}) - sum({at_risk}) > 0", "unknown: other", colors.UNKNOWN),
+        Series(f"sum({writing}) > 0", "yes", colors.HEALTHY),
     ]
 
 
 def _nodes_by_verdict() -> list[Series]:
-    not_up = highest_in_step(metric("nodes", 'verdict!="up"'))
-    up = lowest_in_step(metric("nodes", 'verdict="up"'))
+    not_up = log_highest("nodes", 'verdict!="up"')
+    up = log_lowest("nodes", 'verdict="up"')
     return [Series(_totals("verdict", nodes), "{{verdict}}", ("verdict", colors.VERDICTS)) for nodes in (not_up, up)]
 
 
 def _findings(matcher: str) -> Series:
-    findings = highest_in_step(metric("findings_open", matcher))
+    findings = log_highest("findings_open", matcher)
     return Series(_totals("severity, rule", findings), "{{severity}}: {{rule}}", ("severity", colors.SEVERITIES))
 
 
 def _unknown_shards() -> Series:
-    unknown = highest_in_step(metric("shards", 'writes="unknown"'))
+    unknown = log_highest("shards", 'writes="unknown"')
     reasons = [reason for reason, writes in WRITES_REASONS.items() if writes == "unknown"]
     reason_colors = colors.neutral_colors(reasons) | {"stale": colors.UNKNOWN}
     return Series(_totals("reason", unknown), "{{reason}}", ("reason", reason_colors))
 
 
 def _requests_by_status() -> list[Series]:
-    answered = metric("node_requests_per_second")
-    unanswered = metric("node_operations_per_second", 'status="unanswered"')
+    not_served = log_highest("node_requests_per_second", 'status!="success"')
+    unanswered = log_highest("node_operations_per_second", 'status="unanswered"')
+    served = log_lowest("node_requests_per_second", 'status="success"')
     return [
-        Series(f"sum by (status) ({once_per_log(requests)})", "{{status}}", ("status", colors.STATUSES))
-        for requests in (answered, unanswered)
+        Series(f"sum by (status) ({requests})", "{{status}}", ("status", colors.STATUSES))
+        for requests in (not_served, unanswered, served)
     ]
 
 
@@ -126,8 +119,9 @@ _NOW = Row(
             shows="Whether the last scrape shows the present state of the cluster. With several daemons, the worst one "
             "counts. This does not say that the cluster is healthy.",
             worry="If it is not `current`, an outage can be missing from all panels. `stale`: a daemon stores no new "
-            "events, and its /health has the reason. `no answer`: a scrape has failed. `no daemon`: Prometheus has no "
-            "such target. `no nodes`: a daemon knows no node. If another daemon shares the log, select it in Instance.",
+            "events, and its /health has the reason. `no answer`: a scrape has failed. `no daemon`: none has "
+            "answered in this time range, or Prometheus has no such target. `no nodes`: a daemon knows no node. If "
+            "another daemon shares the log, select it in Instance.",
             query=data_state(),
             words={
                 # Not green, because it is also current during an outage.
@@ -153,7 +147,7 @@ _NOW = Row(
             shows="Nodes that send no data although their failure is not confirmed (`not-reporting`), and nodes that "
             "are cut off from the others (`partitioned`). A member that has never published counts as missing.",
             worry="Above 0 for longer than a restart takes, unless you know that a node does not publish.",
-            query=_problems(_total(metric("nodes", 'verdict=~"not-reporting|partitioned"'))),
+            query=_problems(_count("nodes", 'verdict=~"not-reporting|partitioned"')),
             color=colors.WARNING,
         ),
         Tile(
@@ -171,7 +165,7 @@ _NOW = Row(
             title="Shards at risk",
             shows="Further shards that probably take no writes, although the daemon has no proof.",
             worry="Above 0. Try a write. `vizctl incidents` shows the evidence.",
-            query=_problems(_total(metric("shards_at_risk"))),
+            query=_problems(_count("shards_at_risk")),
             color=colors.WARNING,
         ),
         Tile(
@@ -180,7 +174,7 @@ _NOW = Row(
             shows="The critical problems that last now, including silenced ones. An incident combines related "
             "findings, and can stay open and critical after they have ended.",
             worry="Above 0, even if all other tiles are green: a disk may be filling up, or writes may be lost.",
-            query=_problems(_total(metric("findings_open", 'severity="critical"'))),
+            query=_problems(_count("findings_open", 'severity="critical"')),
             width=4,
             height=6,
         ),
@@ -234,18 +228,18 @@ _CLUSTER = Row(
             title="Shards with unknown writes, by reason",
             shows="Why the daemon can't say whether a shard takes writes; see docs/reference/verdicts.md. A bar has "
             "the highest count of each reason.",
-            worry="`stalled`, `failing` and `recovering` mean that the shards are at risk. `quiet`, `not-open` and "
-            "`partly-open` are normal for shards without clients.",
+            worry="`stalled`, `failing` and `recovering` mean that the shards are at risk, and other reasons can, as "
+            "*Shards by writes* shows. `quiet`, `not-open` and `partly-open` are normal for shards without clients.",
             empty="No such shard was reported in this time.",
             series=[_unknown_shards()],
         ),
         Bars(
             id=39,
             title="Shards led, by node",
-            shows="How the leaders of the shards are spread over the nodes.",
+            shows="How the leaders of the shards are spread over the nodes, at the end of each bar.",
             worry="The stack becomes lower, so shards have no known leader. Or the shares keep changing.",
             empty="No daemon has reported a node in this time.",
-            series=[by_node(metric("node_led_shards"))],
+            series=[by_node(log_latest("node_led_shards"))],
         ),
         Lines(
             id=40,
@@ -253,7 +247,7 @@ _CLUSTER = Row(
             shows="The 99th percentile of the fsyncs of a node in the last minute.",
             worry="Above 100 ms, which is the default of the rule `fsync-slow`. Or one node is far above the others.",
             empty="No fsync was reported in this time. Watched nodes report none.",
-            series=[by_node(highest_in_step(metric("node_fsync_seconds", 'rank="0.99"')))],
+            series=[by_node(log_highest("node_fsync_seconds", 'rank="0.99"'))],
             unit="s",
             least_top=0.01,
         ),
@@ -263,7 +257,7 @@ _CLUSTER = Row(
             shows="The longest probe of a node's disk in the last minute. A probe is a small write with an fsync.",
             worry="Above 100 ms. A probe that hangs opens the finding `disk-hanging`.",
             empty=_ONLY_PROBED,
-            series=[by_node(highest_in_step(metric("node_disk_probe_seconds")))],
+            series=[by_node(log_highest("node_disk_probe_seconds"))],
             unit="s",
             least_top=0.01,
         ),
@@ -273,14 +267,14 @@ _CLUSTER = Row(
             shows="The share of a node's disk that is free.",
             worry="Below 5 %, or if it falls steadily. NoriKV needs 256 MiB for each shard that it opens.",
             empty=_ONLY_PROBED,
-            series=[by_node(f"({lowest_in_step(metric('node_disk_free_bytes'))}) / {metric('node_disk_size_bytes')}")],
+            series=[by_node(f"{log_lowest('node_disk_free_bytes')} / {log_highest('node_disk_size_bytes')}")],
             unit="percentunit",
         ),
         Bars(
             id=41,
             title="Requests, by outcome",
             shows="The gRPC requests per second of all watched nodes, as a mean of the last minute. A dead node keeps "
-            "its rate for up to a minute.",
+            f"its rate for up to a minute. {_WORST_OF_A_BAR}",
             worry="`error` appears, or `success` falls. `unanswered` requests hang, or were cancelled or invalid. "
             "`not_leader` is normal if clients then try another node.",
             empty=_ONLY_WATCHED,
@@ -291,10 +285,12 @@ _CLUSTER = Row(
             id=56,
             title="Failed or unanswered writes, by node",
             shows="The writes per second that a watched node has answered with an error, or not at all, as a mean of "
-            "the last minute.",
+            f"the last minute. {_WORST_OF_A_BAR}",
             worry="Any that last. NoriKV also counts no answer for invalid, cancelled and repeated writes.",
             empty=_ONLY_WATCHED,
-            series=[by_node(metric("node_operations_per_second", 'operation="write"', 'status=~"error|unanswered"'))],
+            series=[
+                by_node(log_highest("node_operations_per_second", 'operation="write"', 'status=~"error|unanswered"'))
+            ],
             unit="reqps",
         ),
         Lines(
@@ -303,7 +299,7 @@ _CLUSTER = Row(
             shows="The mean duration of the gRPC requests that a watched node has answered in the last minute.",
             worry="It rises without more requests, or one node is far above the others.",
             empty=_ONLY_WATCHED,
-            series=[by_node(highest_in_step(metric("node_request_mean_seconds")))],
+            series=[by_node(log_highest("node_request_mean_seconds"))],
             unit="s",
             least_top=0.01,
         ),

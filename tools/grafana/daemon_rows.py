@@ -3,7 +3,16 @@
 from tools.grafana import colors
 from tools.grafana.cluster_rows import by_node
 from tools.grafana.panels import Bars, Lines, Row, Series
-from tools.grafana.queries import highest_in_step, increase_in_step, metric, once_per_log, p99, rate, selected
+from tools.grafana.queries import (
+    highest_in_step,
+    increase_in_step,
+    log_increase,
+    log_latest,
+    metric,
+    p99,
+    rate,
+    selected,
+)
 from vizd.events.catalogue import TYPES
 
 __all__ = ["DAEMON_ROWS"]
@@ -16,6 +25,10 @@ _GAP_COLORS = {
     "paused": colors.NEUTRAL,
     "restart": colors.SECOND_NEUTRAL,
 }
+_REFUSAL_COLORS = colors.neutral_colors(
+    ["UNAUTHENTICATED", "wrong_tokens", "host", "origin", "max_clients", "busy", "rate", "not_found", "grpc_token"]
+)
+"""For the frequent reasons. Shades of one colour, which the others get, are hard to tell apart."""
 
 
 def _counts(counter_name: str, by: str = "") -> str:
@@ -74,11 +87,11 @@ _NOTIFICATIONS = Row(
             empty="No silence was reported in this time.",
             series=[
                 Series(
-                    query=f"sum by (log) ({once_per_log(metric('silence_remaining_seconds'))}) > 0",
+                    query=f"sum by (log) ({log_latest('silence_remaining_seconds')}) > 0",
                     legend="the whole cluster",
                     color="text",
                 ),
-                by_node(metric("node_silence_remaining_seconds")),
+                by_node(log_latest("node_silence_remaining_seconds")),
             ],
             unit="s",
         ),
@@ -97,7 +110,7 @@ _EVENTS = Row(
             worry="The rate falls to 0 while the nodes have clients, or it rises until ticks are late.",
             series=[
                 Series(
-                    query=f"sum by (type) ({once_per_log(rate(metric('events_total')))})",
+                    query=f"sum by (type) ({log_latest('events_total', is_rate=True)})",
                     legend="{{type}}",
                     color=("type", colors.neutral_colors(event_type.name for event_type in TYPES)),
                 )
@@ -107,19 +120,12 @@ _EVENTS = Row(
         Bars(
             id=10,
             title="Events lost, by node",
-            shows="Events that a node has dropped, or that never arrived.",
+            shows="Events that a node has dropped, or that never arrived. If daemons share a log, one loss can be in "
+            "two bars.",
             worry="Any: findings can be incomplete for this time. /api/coverage has the time ranges.",
             empty="No loss was reported in this time.",
-            series=[
-                Series(
-                    query=f"sum by (node) ({once_per_log(increase_in_step(metric('events_lost_total')))}) > 0",
-                    legend="{{node}}",
-                )
-            ],
+            series=[Series(f"sum by (node) ({log_increase('events_lost_total')}) > 0", "{{node}}")],
             shades=colors.WARNING,
-            # Unless a step is a multiple of the scrape interval, daemons that share a log take turns as the one with
-            # the newest scrape, and two of them can show the same loss.
-            shortest_step="1m",
         ),
         Bars(
             id=11,
@@ -183,7 +189,7 @@ _CLIENTS = Row(
             shows="Refused requests, connections and streams. docs/reference/security.md explains the reasons.",
             worry="They keep coming: a node or a client has a wrong token or address, or a limit is reached.",
             empty="No refusal was reported in this time.",
-            series=[Series(_counts("refusals_total", by="reason"), "{{reason}}")],
+            series=[Series(_counts("refusals_total", by="reason"), "{{reason}}", ("reason", _REFUSAL_COLORS))],
             shades=colors.WARNING,
             width=12,
         ),

@@ -153,14 +153,12 @@ class Plot(Panel):
     :ivar unit: Grafana's name for the unit of all series.
     :ivar least_top: the axis reaches at least this value, so that noise near 0 does not look like a peak.
     :ivar shades: the series without a colour of their own get shades of this one.
-    :ivar shortest_step: such as ``1m``. Without it, the scrape interval of the data source applies.
     """
 
     series: Sequence[Series]
     unit: str = "none"
     least_top: float = 1
     shades: str = colors.NEUTRAL
-    shortest_step: str = ""
     empty: str = "No daemon has answered in this time."
 
     def _style(self) -> Json:
@@ -183,12 +181,9 @@ class Plot(Panel):
         }
         if self.unit == "none":
             defaults["decimals"] = 0
-        query_options: Json = {"maxDataPoints": _MAX_POINTS}
-        if self.shortest_step:
-            query_options["interval"] = self.shortest_step
         return {
             "type": "timeseries",
-            **query_options,
+            "maxDataPoints": _MAX_POINTS,
             "targets": targets,
             "fieldConfig": {"defaults": defaults, "overrides": overrides},
             "options": {

@@ -5,15 +5,19 @@ A *step* is the time between two points of a plot, which Grafana calls ``$__inte
 
 from enum import IntEnum
 
+from vizd.monitoring.metric_definitions import METRICS
+
 __all__ = [
     "DataState",
     "data_state",
     "highest_in_step",
     "if_current",
     "increase_in_step",
-    "lowest_in_step",
+    "log_highest",
+    "log_increase",
+    "log_latest",
+    "log_lowest",
     "metric",
-    "once_per_log",
     "p99",
     "rate",
     "selected",
@@ -47,29 +51,13 @@ def metric(name: str, *matchers: str) -> str:
     return selected(f"norikv_vizd_{name}", *matchers)
 
 
-def once_per_log(query: str) -> str:
-    """Return the series of one daemon for each log, with the label ``log`` added.
-
-    Daemons that share a log export the same values, but are scraped at different times, and one of them can be stale.
-    A combination of their series could count a node both as up and as dead. So only the daemon with the newest scrape
-    counts. A stale one counts only if there is no other, and so does one that has stopped during the step.
-    """
-    # After a restart, Prometheus can have the old and the new log of a daemon for 5 minutes.
-    scrape_times = f"topk by (job, instance) (1, timestamp({metric('log_info')}))"
-    answering = f"{scrape_times} - on (job, instance) group_left () {_STALE_PENALTY_S} * {metric('stale')}"
-    # These have the value 1, which is lower than any time.
-    stopped = f"topk by (job, instance) (1, last_over_time({metric('log_info')}[$__interval]))"
-    chosen = f"group by (job, instance, log) (topk by (log) (1, {answering} or on (job, instance) {stopped}))"
-    return f"({query}) * on (job, instance) group_left (log) {chosen}"
-
-
 def highest_in_step(gauge: str) -> str:
     """Return the highest sample of each step, so that a plot of a day still has an outage of a minute."""
     # A step can be shorter than the scrape interval, and then has no sample of its own.
     return f"max_over_time({gauge}[$__interval]) or {gauge}"
 
 
-def lowest_in_step(gauge: str) -> str:
+def _lowest_in_step(gauge: str) -> str:
     """Return the lowest sample of each step, like ``highest_in_step``."""
     return f"min_over_time({gauge}[$__interval]) or {gauge}"
 
@@ -81,7 +69,10 @@ def increase_in_step(counter: str) -> str:
     ``$__rate_interval`` it shows one event in several steps.
     """
     present = f"last_over_time({counter}[$__interval])"
-    previous = f"last_over_time({counter}[{_LONGEST_SCRAPE_GAP}] offset $__interval)"
+    # If the daemon answered a step ago without this series, an older value is that of an earlier process.
+    answered = f"{metric('stale')} offset $__interval"
+    older = f"last_over_time({counter}[{_LONGEST_SCRAPE_GAP}] offset $__interval)"
+    previous = f"({counter} offset $__interval or {older} unless on (job, instance) {answered})"
     # A counter that is new, or has fallen at a restart, has risen from 0.
     return f"{present} - {previous} >= 0 or {present}"
 
@@ -95,6 +86,63 @@ def p99(histogram_name: str) -> str:
     """Return the 99th percentile of one of the daemon's histograms, over all selected daemons."""
     buckets = metric(f"{histogram_name}_bucket")
     return f"histogram_quantile(0.99, sum by (le) ({rate(buckets)}))"
+
+
+def log_latest(name: str, *matchers: str, is_rate: bool = False) -> str:
+    """Return the latest values of a metric about the log or the cluster, once for each log.
+
+    Daemons that share a log export the same values, but are scraped at different times, and one of them can be stale.
+    A combination of their series could count a node both as dead and as unreachable. So only the daemon with the newest
+    scrape counts, and a stale one only if there is no other.
+    """
+    values = metric(name, *matchers)
+    if is_rate:
+        values = rate(values)
+    penalties = f"{_STALE_PENALTY_S} * max by (job, instance) ({metric('stale')})"
+    chosen = f"topk by (log) (1, {_scrape_times()} - on (job, instance) group_left () {penalties})"
+    return f"max by (instance, {_series_labels(name)}) ({_with_log(values, chosen)})"
+
+
+def log_highest(name: str, *matchers: str) -> str:
+    """Return for each log the highest value that one of its daemons had in a step."""
+    return _of_all_daemons("max", name, highest_in_step(metric(name, *matchers)))
+
+
+def log_lowest(name: str, *matchers: str) -> str:
+    """Return for each log the lowest value that one of its daemons had in a step."""
+    return _of_all_daemons("min", name, _lowest_in_step(metric(name, *matchers)))
+
+
+def log_increase(name: str) -> str:
+    """Return for each log the largest increase that one of its daemons has counted in a step."""
+    return _of_all_daemons("max", name, increase_in_step(metric(name)))
+
+
+def _of_all_daemons(aggregation: str, name: str, values: str) -> str:
+    """Combine the daemons of each log. A single one may have run for only a part of the step."""
+    stopped_in_step = f"topk by (job, instance) (1, last_over_time({metric('log_info')}[$__interval]))"
+    daemons = f"{_scrape_times()} or on (job, instance) {stopped_in_step}"
+    return f"{aggregation} by ({_series_labels(name)}) ({_with_log(values, daemons)})"
+
+
+def _scrape_times() -> str:
+    """Return the time of each daemon's newest scrape, with the label ``log``."""
+    # After a restart, Prometheus can have the old and the new log of a daemon for 5 minutes.
+    return f"topk by (job, instance) (1, timestamp({metric('log_info')}))"
+
+
+def _with_log(values: str, daemons: str) -> str:
+    """Return the values of some daemons, with their label ``log``."""
+    return f"({values}) * on (job, instance) group_left (log) group by (job, instance, log) ({daemons})"
+
+
+def _series_labels(name: str) -> str:
+    """Return the labels that tell the series of a metric apart.
+
+    Prometheus adds further ones. If these change, or differ in a pair of servers, it has the same series twice.
+    """
+    [definition] = [definition for definition in METRICS if definition.name == f"norikv_vizd_{name}"]
+    return ", ".join(["log", *definition.labels])
 
 
 def data_state() -> str:
