@@ -2,7 +2,7 @@
 
 from tools.grafana import colors
 from tools.grafana.panels import Bars, IncidentTable, Lines, Row, Series, Tile
-from tools.grafana.queries import DataState, data_state, if_current, log_highest, log_latest, log_lowest
+from tools.grafana.queries import DataState, data_state, if_current, log_highest, log_latest, log_lowest, positive_sums
 from vizd.diagnosis.verdicts.status import WRITES_REASONS
 
 __all__ = ["CLUSTER_ROWS", "by_node"]
@@ -26,11 +26,6 @@ def by_node(query: str) -> Series:
 def _count(name: str, *matchers: str) -> str:
     """Return the present sum of a metric over all clusters."""
     return f"sum({log_latest(name, *matchers)})"
-
-
-def _totals(labels: str, query: str) -> str:
-    """Return the sums of a query by some labels. Sums of 0 are left out, to keep the legend short."""
-    return f"sum by ({labels}) ({query}) > 0"
 
 
 def _problems(count: str, all_clear: str = "vector(0)") -> str:
@@ -74,7 +69,7 @@ def _shards_by_writes() -> list[Series]:
     at_risk = log_highest("shards_at_risk")
     stop_colors = {"no-majority": colors.CRITICAL, "no-leader": "dark-red", "left": colors.NEUTRAL}
     return [
-        Series(_totals("writes, reason", stopped), "{{writes}}: {{reason}}", ("reason", stop_colors)),
+        Series(positive_sums("writes, reason", stopped), "{{writes}}: {{reason}}", ("reason", stop_colors)),
         Series(f"sum({at_risk}) > 0", "unknown: at risk", colors.WARNING),
         Series(f"sum({unknown}) - sum({at_risk}) > 0", "unknown: other", colors.UNKNOWN),
         Series(f"sum({writing}) > 0", "yes", colors.HEALTHY),
@@ -84,19 +79,21 @@ def _shards_by_writes() -> list[Series]:
 def _nodes_by_verdict() -> list[Series]:
     not_up = log_highest("nodes", 'verdict!="up"')
     up = log_lowest("nodes", 'verdict="up"')
-    return [Series(_totals("verdict", nodes), "{{verdict}}", ("verdict", colors.VERDICTS)) for nodes in (not_up, up)]
+    return [
+        Series(positive_sums("verdict", nodes), "{{verdict}}", ("verdict", colors.VERDICTS)) for nodes in (not_up, up)
+    ]
 
 
 def _findings(matcher: str) -> Series:
     findings = log_highest("findings_open", matcher)
-    return Series(_totals("severity, rule", findings), "{{severity}}: {{rule}}", ("severity", colors.SEVERITIES))
+    return Series(positive_sums("severity, rule", findings), "{{severity}}: {{rule}}", ("severity", colors.SEVERITIES))
 
 
 def _unknown_shards() -> Series:
     unknown = log_highest("shards", 'writes="unknown"')
     reasons = [reason for reason, writes in WRITES_REASONS.items() if writes == "unknown"]
     reason_colors = colors.neutral_colors(reasons) | {"stale": colors.UNKNOWN}
-    return Series(_totals("reason", unknown), "{{reason}}", ("reason", reason_colors))
+    return Series(positive_sums("reason", unknown), "{{reason}}", ("reason", reason_colors))
 
 
 def _requests_by_status() -> list[Series]:

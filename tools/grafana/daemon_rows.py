@@ -10,6 +10,7 @@ from tools.grafana.queries import (
     log_latest,
     metric,
     p99,
+    positive_sums,
     rate,
     selected,
 )
@@ -33,7 +34,7 @@ _REFUSAL_COLORS = colors.neutral_colors(
 
 def _counts(counter_name: str, by: str = "") -> str:
     """Return how many events all daemons have counted in each step. Steps without any are left out."""
-    return f"sum by ({by}) ({increase_in_step(metric(counter_name))}) > 0"
+    return positive_sums(by, increase_in_step(metric(counter_name)))
 
 
 def _share(used: str, limit: str) -> str:
@@ -87,7 +88,7 @@ _NOTIFICATIONS = Row(
             empty="No silence was reported in this time.",
             series=[
                 Series(
-                    query=f"sum by (log) ({log_latest('silence_remaining_seconds')}) > 0",
+                    query=positive_sums("log", log_latest("silence_remaining_seconds")),
                     legend="the whole cluster",
                     color="text",
                 ),
@@ -124,7 +125,7 @@ _EVENTS = Row(
             "two bars.",
             worry="Any: findings can be incomplete for this time. /api/coverage has the time ranges.",
             empty="No loss was reported in this time.",
-            series=[Series(f"sum by (node) ({log_increase('events_lost_total')}) > 0", "{{node}}")],
+            series=[Series(positive_sums("node", log_increase("events_lost_total")), "{{node}}")],
             shades=colors.WARNING,
         ),
         Bars(

@@ -19,6 +19,7 @@ __all__ = [
     "log_lowest",
     "metric",
     "p99",
+    "positive_sums",
     "rate",
     "selected",
 ]
@@ -80,6 +81,11 @@ def increase_in_step(counter: str) -> str:
 def rate(counter: str) -> str:
     """Return the increase of a counter per second."""
     return f"rate({counter}[$__rate_interval])"
+
+
+def positive_sums(labels: str, query: str) -> str:
+    """Return the sums of a query by some labels. Sums of 0 are left out, to keep the legend short."""
+    return f"sum by ({labels}) ({query}) > 0"
 
 
 def p99(histogram_name: str) -> str:
