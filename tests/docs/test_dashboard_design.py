@@ -7,7 +7,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.grafana import Labels, Panel, dashboard, panels
+from tests.support.grafana import Labels, Panel, dashboard, panel_titled, panels
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.verdicts.status import VERDICTS, WRITES_REASONS
 
@@ -29,11 +29,6 @@ UNITS = {"seconds": "s", "bytes": "bytes", "per_second": "reqps"}
 
 def panels_of_type(kind: str) -> list[Panel]:
     return [panel for panel in panels() if panel["type"] == kind]
-
-
-def panel_titled(title: str) -> Panel:
-    [panel] = [panel for panel in panels() if panel["title"] == title]
-    return panel
 
 
 def meaning_of(color: str) -> str:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
-from tests.support.grafana import Labels, QueryTestCase, expectation, input_series, panels, queries
+from tests.support.grafana import Labels, QueryTestCase, Scraped, expectation, input_series, panel_titled, queries
 from vizd.diagnosis.verdicts.status import VERDICTS, WRITES_REASONS
 
 SCRAPE_INTERVAL_S = 15
@@ -15,8 +15,6 @@ COUNTS = (DEAD, MISSING, STOPPED, AT_RISK, CRITICAL)
 """The titles of the tiles that count problems."""
 ALL_CLEAR = dict.fromkeys(COUNTS, 0)
 NOT_KNOWN = dict.fromkeys(COUNTS)
-
-Scraped = list[dict[str, str]]
 
 
 def daemon(
@@ -54,8 +52,7 @@ def stale_daemon(name: str = "a", dead: int = 0) -> Scraped:
 
 def value_of(title: str, text: str) -> int:
     """Return the value that a tile shows as a text."""
-    [tile] = [panel for panel in panels() if panel["title"] == title]
-    [mapping] = tile["fieldConfig"]["defaults"]["mappings"]
+    [mapping] = panel_titled(title)["fieldConfig"]["defaults"]["mappings"]
     [value] = [value for value, result in mapping["options"].items() if result["text"] == text]
     return int(value)
 

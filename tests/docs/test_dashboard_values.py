@@ -11,9 +11,10 @@ import zlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from typing import Any
 
 from tests.docs import DOCS
-from tests.support.grafana import Labels, QueryTestCase, expectation, input_series, queries
+from tests.support.grafana import Labels, QueryTestCase, Scraped, expectation, input_series, queries
 from vizd.diagnosis.verdicts.status import VERDICTS, WRITES
 from vizd.monitoring.metric_definitions import METRICS, MetricType
 
@@ -263,15 +264,20 @@ def all_series() -> Iterator[dict[str, str]]:
                 yield series(f"{name}_bucket", daemon, {"le": bound}, count)
 
 
+def all_expectations() -> list[dict[str, Any]]:
+    """Return a test of ``promtool`` for each query of ``PANELS``, at the end of ``all_series``."""
+    by_title = queries(step_s=STEP_S, rate_interval_s=RATE_INTERVAL_S)
+    return [
+        expectation(query, truth.lines(), at_s=MINUTES * 60)
+        for title, truths in PANELS.items()
+        for query, truth in zip(by_title[title], truths, strict=True)
+    ]
+
+
 class DashboardValuesTests(QueryTestCase):
-    def check_all_panels(self, scraped: list[dict[str, str]]) -> None:
-        by_title = queries(step_s=STEP_S, rate_interval_s=RATE_INTERVAL_S)
-        self.assertEqual(by_title.keys() ^ PANELS.keys(), set(), "each panel needs an entry in PANELS")
-        expectations = [
-            expectation(query, truth.lines(), at_s=MINUTES * 60)
-            for title, truths in PANELS.items()
-            for query, truth in zip(by_title[title], truths, strict=True)
-        ]
+    def check_all_panels(self, scraped: Scraped) -> None:
+        self.assertEqual(queries().keys() ^ PANELS.keys(), set(), "each panel needs an entry in PANELS")
+        expectations = all_expectations()
         self.assertEqual([test["expr"] for test in expectations if not test["exp_samples"]], [])
         self.check(scraped, expectations, interval_s=60)
 
@@ -288,13 +294,7 @@ class DashboardValuesTests(QueryTestCase):
         # After a restart of Prometheus with other labels, it has both series for 5 minutes.
         scraped = list(all_series())
         relabelled = [old | {"series": old["series"].replace("{", '{team="db", ')} for old in scraped]
-        by_title = queries(step_s=STEP_S, rate_interval_s=RATE_INTERVAL_S)
-        expectations = [
-            expectation(query, truth.lines(), at_s=MINUTES * 60)
-            for title, truths in PANELS.items()
-            for query, truth in zip(by_title[title], truths, strict=True)
-            if "norikv_vizd_log_info" in query
-        ]
+        expectations = [test for test in all_expectations() if "norikv_vizd_log_info" in test["expr"]]
         self.check([*scraped, *relabelled], expectations, interval_s=60)
 
     def test_a_rate_has_a_value_with_the_scrape_interval_of_the_manual(self) -> None:

@@ -84,7 +84,7 @@ class Alerts(SynchronousTestCase):
 
 class Dashboard(SynchronousTestCase):
     def test_its_queries_are_valid(self) -> None:
-        expressions = list(dashboard_expressions())
+        expressions = dashboard_expressions()
         self.assertGreater(len(expressions), 30)
         self.assertEqual([expression for expression in expressions if "$" in expression], [])
 

@@ -10,10 +10,22 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.paths import ROOT
 from tests.support.promtool import promtool
 
-__all__ = ["Labels", "Panel", "QueryTestCase", "dashboard", "expectation", "input_series", "panels", "queries"]
+__all__ = [
+    "Labels",
+    "Panel",
+    "QueryTestCase",
+    "Scraped",
+    "dashboard",
+    "expectation",
+    "input_series",
+    "panel_titled",
+    "panels",
+    "queries",
+]
 
 Labels = dict[str, str]
 Panel = dict[str, Any]
+Scraped = list[dict[str, str]]
 
 
 def dashboard() -> dict[str, Any]:
@@ -27,6 +39,12 @@ def panels() -> list[Panel]:
     for panel in dashboard()["panels"]:
         found += panel["panels"] if panel["type"] == "row" else [panel]
     return found
+
+
+def panel_titled(title: str) -> Panel:
+    """Return the one panel with a title."""
+    [panel] = [panel for panel in panels() if panel["title"] == title]
+    return panel
 
 
 def queries(step_s: int = 15, rate_interval_s: int = 60) -> dict[str, list[str]]:
@@ -75,7 +93,7 @@ def _selector(labels: Labels) -> str:
 
 
 class QueryTestCase(SynchronousTestCase):
-    def check(self, scraped: list[dict[str, str]], expectations: list[dict[str, Any]], interval_s: int) -> None:
+    def check(self, scraped: Scraped, expectations: list[dict[str, Any]], interval_s: int) -> None:
         """Assert that queries have the expected results.
 
         :param scraped: results of ``input_series``, whose samples are ``interval_s`` apart and begin at the time 0.
