@@ -67,7 +67,7 @@ ALLOWED_PACKAGES = {
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
             "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
-            "util.name_hints", "util.time_units"),
+            "util.name_hints", "util.time_units", "util.waiting_write"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""

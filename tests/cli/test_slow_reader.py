@@ -1,12 +1,15 @@
-"""Commands whose output is read so slowly that the daemon closes their connection."""
+"""Commands whose output is read slowly: their pipe gets full, and the daemon may close their connection."""
 
 import asyncio
+import contextlib
 import io
 import json
 import os
 import resource
+import select
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -15,8 +18,10 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import event_json
 from tests.support.file_content import read_content
 from tests.support.processes.daemon import TIMEOUT_S
-from tests.support.processes.vizctl import VizctlCase
+from tests.support.processes.preloaded import PreloadedProcess
+from tests.support.processes.vizctl import VizctlCase, environment
 from tests.support.tcp_proxy import Proxy
+from tests.support.waiting import wait_until
 from tests.support.web.scripted_daemon import Answer, ScriptedDaemon
 from vizd.cli.spooled_pipe import SpooledPipe
 from vizd.wire.vizd_pb2 import CacheEvt, VizEvent
@@ -77,6 +82,47 @@ class RealDaemonTests(VizctlCase):
         self.assertGreater(len(content), 100_000)
         self.assertEqual(read_content(io.BytesIO(content)).events, 4_000)
 
+    def run_into_non_blocking_pipe(self, *arguments: str, stream: str = "stdout", status: int = 0) -> bytes:
+        """Return what a command prints to one of its streams. The pipe is read only when it is full, and at the end."""
+        reading, writing = os.pipe()
+        null_device = os.open(os.devnull, os.O_WRONLY)
+        for descriptor in (reading, writing, null_device):
+            self.addCleanup(os.close, descriptor)
+            os.set_blocking(descriptor, False)
+        streams = {"stdout": null_device, "stderr": null_device, stream: writing}
+        process = PreloadedProcess(
+            "vizctl", "--url", self.url, *arguments, cwd=str(Path.cwd()), environment=environment(), **streams
+        )
+        self.addCleanup(process.kill)
+
+        def is_full_or_ended() -> bool:
+            _, writable, _ = select.select([], [writing], [], 0)
+            return not writable or process.poll() is not None
+
+        printed = b""
+        has_ended = False
+        while not has_ended:
+            wait_until(is_full_or_ended)
+            has_ended = process.poll() is not None
+            with contextlib.suppress(BlockingIOError):
+                printed += os.read(reading, 1 << 20)
+        self.assertEqual(process.returncode, status)
+        self.assertFalse(os.get_blocking(writing), "the flag also belongs to the other process")
+        return printed
+
+    def test_a_non_blocking_pipe_gets_all_output(self) -> None:
+        for option in ("--json", "--csv"):
+            printed = self.run_into_non_blocking_pipe("history", option)
+            self.assertEqual(printed.decode().splitlines(), self.ask("history", option).splitlines())
+
+        content = self.run_into_non_blocking_pipe("export", "-")
+        self.assertEqual(read_content(io.BytesIO(content)).events, 4_000)
+
+        long_word = "x" * 100_000
+        error = self.run_into_non_blocking_pipe("stats", long_word, stream="stderr", status=2)
+        self.assertEqual(error.decode(), self.vizctl("stats", long_word, status=2).stderr)
+        self.assertIn(long_word, error.decode())
+
 
 class ResumedHistoryTests(VizctlCase):
     """An answer without totals stands for a lost connection."""
@@ -130,9 +176,10 @@ class ResumedHistoryTests(VizctlCase):
 
 
 class SpooledPipeTests(SynchronousTestCase):
-    def check_all_data_arrives(self) -> None:
+    def check_all_data_arrives(self, *, is_blocking: bool = True) -> None:
         pieces = [Random(seed).randbytes(100_000) for seed in range(5)]
         reading, writing = os.pipe()
+        os.set_blocking(writing, is_blocking)
         with os.fdopen(reading, "rb") as source, ThreadPoolExecutor() as threads:
             received = threads.submit(source.read)
             with os.fdopen(writing, "wb") as pipe:
@@ -145,6 +192,11 @@ class SpooledPipeTests(SynchronousTestCase):
     def test_it_works_without_a_temporary_directory(self) -> None:
         self.patch(tempfile, "tempdir", self.mktemp())
         self.check_all_data_arrives()
+
+    def test_it_waits_for_a_non_blocking_pipe(self) -> None:
+        self.check_all_data_arrives(is_blocking=False)
+        self.patch(tempfile, "tempdir", self.mktemp())
+        self.check_all_data_arrives(is_blocking=False)
 
     def test_it_works_if_the_temporary_file_takes_only_a_part(self) -> None:
         soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_FSIZE)

@@ -27,6 +27,7 @@ from vizd.cli.commands.watch import watch
 from vizd.cli.options import store_options, with_group_options
 from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.util.name_hints import name_hint
+from vizd.util.waiting_write import waiting_stream
 
 __all__ = ["main", "vizctl"]
 
@@ -67,10 +68,7 @@ def vizctl(context: click.Context, /, **values: Any) -> None:
 
 def main() -> NoReturn:
     """Run ``vizctl``. An invalid option is reported in one line like any other error, without click's usage text."""
-    # The name of a node can have characters that the terminal's encoding lacks. Print these as escapes.
-    for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, TextIOWrapper):
-            stream.reconfigure(errors="backslashreplace")
+    _prepare_output()
     try:
         # Without its standalone mode, click leaves its exceptions to this function.
         exit_status = vizctl.main(prog_name="vizctl", standalone_mode=False)
@@ -83,6 +81,19 @@ def main() -> NoReturn:
         # This is how click reports Ctrl-C.
         sys.exit(INTERRUPTED)
     sys.exit(exit_status)
+
+
+def _prepare_output() -> None:
+    """Make standard output and standard error print any text, and wait for a slow reader."""
+    # The name of a node can have characters that the terminal's encoding lacks. Print these as escapes.
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, TextIOWrapper):
+            stream.reconfigure(errors="backslashreplace")
+    # A stream is ``None`` if it was closed at the start. One that a caller of ``main`` has replaced stays as it is.
+    if sys.stdout is sys.__stdout__ and sys.stdout is not None:
+        sys.stdout = waiting_stream(sys.stdout)
+    if sys.stderr is sys.__stderr__ and sys.stderr is not None:
+        sys.stderr = waiting_stream(sys.stderr)
 
 
 def _exit_with_usage_error(error: click.ClickException) -> NoReturn:

@@ -10,6 +10,8 @@ import tempfile
 from contextlib import suppress
 from typing import BinaryIO
 
+from vizd.util.waiting_write import write_all
+
 __all__ = ["SpooledPipe"]
 
 
@@ -32,8 +34,7 @@ class SpooledPipe:
         unspooled = data[spooled_bytes:]
         while self._spool and (unspooled or self._has_room()):
             self._send_piece(self._spool)
-        self._pipe.write(unspooled)
-        self._pipe.flush()
+        write_all(self._pipe.fileno(), unspooled)
 
     async def drain(self) -> None:
         """Send the rest, however long the reader takes."""
@@ -49,7 +50,8 @@ class SpooledPipe:
     def _send_piece(self, spool: BinaryIO) -> None:
         """Send the next bytes of the spool, and delete it after the last ones."""
         piece = os.pread(spool.fileno(), select.PIPE_BUF, self._sent_bytes)
-        self._sent_bytes += os.write(self._pipe.fileno(), piece)
+        write_all(self._pipe.fileno(), piece)
+        self._sent_bytes += len(piece)
         if self._sent_bytes == spool.tell():
             spool.close()
             self._spool = None

@@ -5,7 +5,6 @@ the thread of the ``LogQueue`` uses it.
 """
 
 import os
-import select
 import stat
 import sys
 import syslog
@@ -17,6 +16,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from twisted.logger import Logger
+
+from vizd.util.waiting_write import write_all
 
 __all__ = ["Entry", "LogFile", "Output", "select_output"]
 
@@ -146,13 +147,7 @@ def _write_entries(descriptor: int, encoding: str, entries: Sequence[Entry]) -> 
     """Write without Python's buffer: a thread that blocks while it has the buffer's lock would block the exit."""
     text = "".join(entry.lines for entry in entries)
     # Some terminals cannot show all characters.
-    rest = memoryview(text.encode(encoding, errors="backslashreplace"))
-    while rest:
-        try:
-            rest = rest[os.write(descriptor, rest) :]
-        except BlockingIOError:
-            # Another process that shares the terminal or pipe has made it non-blocking.
-            select.select([], [descriptor], [])
+    write_all(descriptor, text.encode(encoding, errors="backslashreplace"))
 
 
 def _write_to_syslog(entries: Sequence[Entry]) -> None:
