@@ -19,6 +19,7 @@ from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.schedule import Schedule
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
+from vizd.eventlog.marks import SILENT
 from vizd.eventlog.window import Window
 
 GIB = 1 << 30
@@ -197,6 +198,15 @@ class RelapseTests(RelapseCase):
         cluster.probe(150, every_s=5)
         self.assertEqual(self.new_pages(), ["CRITICAL: Nodes 2 and 3 disconnected."])
 
+    def test_the_page_names_the_disk_beside_a_node_that_sends_no_data(self) -> None:
+        cluster = self.begin(LOW, nodes=[2, 3])
+        cluster.calm(LONG_CALM_S, nodes=[2, 3])
+        cluster.close(2, end=SILENT)
+        cluster.fill(LOW)
+        self.assertEqual(
+            self.new_pages(), ["CRITICAL: Node 2 sends no data; the disk of node 3 is running out of space."]
+        )
+
     def test_time_in_a_restart_loop_is_no_calm(self) -> None:
         cluster = self.begin(LOW, FULL)
         cluster.calm(0)
@@ -244,6 +254,35 @@ class RelapseTests(RelapseCase):
         cluster.fill(ENOUGH)
         cluster.probe(60)
         self.assertEqual(cluster.pager.alerts, [])
+
+
+class TitleTests(RelapseCase):
+    """The disks of nodes 2 and 3 are running out, and node 2 sends no data."""
+
+    def setUp(self) -> None:
+        cluster = self.begin(LOW, nodes=[2, 3])
+        cluster.close(2, end=SILENT)
+        cluster.probe(10)
+
+    def test_it_leaves_out_the_disk_of_the_absent_node(self) -> None:
+        self.assertEqual(self.cluster.one().title, "Node 2 sends no data; the disk of node 3 is running out of space.")
+
+    def test_it_names_a_full_disk_only_once(self) -> None:
+        self.cluster.fill(FULL)
+        self.assertEqual(self.cluster.one().title, "Node 2 sends no data; the disk of node 3 is full.")
+
+    def test_it_has_the_past_tense_for_a_disk_with_space_until_the_finding_closes(self) -> None:
+        self.cluster.free_bytes[3] = ENOUGH
+        titles = []
+        for _ in range(20):
+            titles.append(self.cluster.one().title)
+            self.cluster.probe(1)
+        expected = [
+            "Node 2 sends no data; the disk of node 3 is running out of space.",
+            "Node 2 sends no data; the disk of node 3 was running out of space.",
+            "Node 2 sends no data.",
+        ]
+        self.assertEqual(list(dict.fromkeys(titles)), expected)
 
 
 class SilenceTests(RelapseCase):
@@ -304,7 +343,7 @@ class SilenceTests(RelapseCase):
         cluster.kill(3)
         cluster.probe(30)
         cluster.fill(LOW, nodes=[2])
-        self.assertEqual(self.new_pages(), [], "the message would only say that node 3 has died")
+        self.assertEqual(self.new_pages(), [], "the message would be about the death of node 3")
         return cluster
 
     def test_a_forecast_beside_a_silenced_death_pages_when_that_node_is_back(self) -> None:

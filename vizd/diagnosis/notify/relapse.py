@@ -63,7 +63,7 @@ class RelapseDetector(msgspec.Struct):
             return False
         unsilenced = (each for each in problems if not _is_silenced(each, incident, situation))
         danger = Danger.HARM if has_outage else _danger_of(unsilenced)
-        # Beside a silenced death, the message would describe only that death, and not a forecast.
+        # Beside a silenced death, the message would be about that death, which is worse than a forecast.
         is_hidden = danger < _danger_of(problems)
         if danger <= self.reported or is_hidden:
             return False

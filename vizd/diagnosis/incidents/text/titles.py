@@ -103,7 +103,25 @@ def _failures_clause(
     for rule, problems in group_by_rule(other_failures):
         template = rule.wording.ended if is_past else rule.wording.title
         clauses.append(problem_clause(template, problems, labels))
+    if not is_past:
+        clauses += _forecast_clauses(cause, labels)
     return "; ".join(clauses)
+
+
+def _forecast_clauses(cause: Cause, labels: Labels) -> Iterator[str]:
+    """Yield which disks are running out, except those of nodes that are away or whose storage has failed already.
+
+    Such a disk can be the only reason for a page, so the title must name it.
+    """
+    absent_nodes = {absence.node for absence in cause.absences}
+    failed_nodes = nodes_of(problem for problem in cause.problems if problem.is_failure_of_storage)
+    left_out = absent_nodes | failed_nodes
+    forecasts = [problem for problem in cause.problems if problem.traits.is_forecast and problem.node not in left_out]
+    for rule, problems in group_by_rule(forecasts):
+        # A problem lasts for some seconds after its disk has space again.
+        current = [problem for problem in problems if not problem.has_ceased]
+        template = rule.wording.title if current else rule.wording.ended
+        yield problem_clause(template, current or problems, labels)
 
 
 def _has_several_clauses(title: str) -> bool:
