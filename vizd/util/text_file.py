@@ -3,7 +3,7 @@
 import codecs
 import re
 
-__all__ = ["content_lines", "describe_read_error", "to_utf8", "without_comments"]
+__all__ = ["commented_lines", "content_lines", "describe_read_error", "to_utf8", "without_comments"]
 
 _COMMENT = re.compile(r"(?<!\S)#[^\r\n]*")
 _LINE_END = re.compile(r"\r\n|\r|\n")
@@ -47,5 +47,16 @@ def without_comments(content: bytes) -> bytes:
 
 def content_lines(content: bytes) -> list[str]:
     """Return each line of a text file without its comment, and without the white space around it."""
-    text = without_comments(to_utf8(content)).decode(errors="replace")
-    return [line.strip() for line in _LINE_END.split(text)]
+    return [line for line, _ in commented_lines(content)]
+
+
+def commented_lines(content: bytes) -> list[tuple[str, str]]:
+    """Return each line as ``content_lines`` does, and its comment from the ``#`` on, which is empty if it has none."""
+    text = to_utf8(content).decode(errors="replace")
+    return [_split_comment(line) for line in _LINE_END.split(text)]
+
+
+def _split_comment(line: str) -> tuple[str, str]:
+    comment = _COMMENT.search(line)
+    start = comment.start() if comment else len(line)
+    return line[:start].strip(), line[start:]

@@ -2,6 +2,7 @@
 
 import logging
 import os
+import re
 import socket
 import ssl
 import time
@@ -21,10 +22,12 @@ from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.diagnosis.notify.attempt import Attempt, observe_attempt, watch_libraries
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.plugins import load_plugin
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_file import read_receivers
 
 REDIRECTED = "it redirected the message to another page, such as a login; use the final address"
+SLACK = "slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7F"
 
 
 class ReceiverTests(SynchronousTestCase):
@@ -88,11 +91,38 @@ class ReceiverTests(SynchronousTestCase):
         self.assertEqual([each.line for each in read_receivers(path)], [2, 3, 3, 4])
 
     def test_a_comment_after_a_url_changes_no_receiver(self) -> None:
-        urls = ["json://a/1", "json://a/2", "slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7F/#ops"]
-        commented = self.file(f"{urls[0]} # on call, json://a/3", f"{urls[1]}\u00a0#", f"{urls[2]}\t#chat")
+        urls = ["json://a/1", "json://a/2", f"{SLACK}/#ops"]
+        commented = self.file(f"{urls[0]} # on call, json://a/3", f"{urls[1]}\u00a0#", f"{urls[2]}\t# chat")
         receivers = read_receivers(commented)
         keys = [Receiver(url, line=1, cluster_name="").key for url in urls]
         self.assertEqual([(each.key, each.warning) for each in receivers], [(key, None) for key in keys])
+
+    def test_a_comment_that_looks_like_a_channel_is_a_warning(self) -> None:
+        for url in (f"{SLACK}/#ops", f"{SLACK}/ops", f"{SLACK}?to=#ops", "matrixs://u:p@h.example/!abc:h.example"):
+            [receiver] = read_receivers(self.file(f"{url} #{SECRET}"))
+            self.assertEqual(receiver.key, Receiver(url, line=1, cluster_name="").key)
+            self.assertIn("has a comment that looks like a channel", str(receiver.warning))
+            self.assertNotIn(SECRET, str(receiver.warning))
+
+    def test_only_the_last_url_of_a_line_can_lose_a_channel(self) -> None:
+        path = self.file(f"{SLACK}/#a, ntfys://h.example/t #phone", f"{SLACK}/#b, {SLACK}/#c #dev", "#ops")
+        self.assertEqual([bool(each.warning) for each in read_receivers(path)], [False, False, False, True])
+
+    def test_each_example_in_that_warning_gives_both_channels(self) -> None:
+        for url, expected in (
+            (SLACK, ["/#a/#b", "?to=#a,#b"]),
+            (SLACK.replace("slack://", "https://hooks.slack.com/services/"), ["?to=#a,#b"]),
+            ("mmosts://h.example/token", ["?to=#a,#b"]),
+        ):
+            [receiver] = read_receivers(self.file(f"{url} #b"))
+            examples = re.findall(r"\S+#b", str(receiver.warning))
+            self.assertEqual(examples, expected)
+            self.assertEqual({len(load_plugin(url + example)) for example in examples}, {2})
+
+    def test_a_comment_between_two_kinds_of_line_ends_keeps_its_line(self) -> None:
+        path = self.file(f"json://a/1\r# On call\n{SLACK} #dev")
+        receivers = read_receivers(path)
+        self.assertEqual([(each.line, bool(each.warning)) for each in receivers], [(1, False), (3, True)])
 
     def test_a_probable_mistake_is_a_warning(self) -> None:
         for url, warning in (

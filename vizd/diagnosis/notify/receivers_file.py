@@ -7,7 +7,7 @@ from pathlib import Path
 from vizd.diagnosis.notify.attempt import watch_libraries
 from vizd.diagnosis.notify.plugins import load_plugin
 from vizd.diagnosis.notify.receivers import Receiver
-from vizd.util.text_file import content_lines
+from vizd.util.text_file import commented_lines
 
 __all__ = ["read_all_receivers", "read_receivers"]
 
@@ -17,6 +17,8 @@ _MAX_FILE_BYTES = 65_536
 """Ample for ``MAX_RECEIVERS`` URLs. A longer file was probably named by mistake."""
 _BEFORE_NEXT_URL = re.compile(r"([,;][,;\s]*)(?=[\w+.-]*(?::/|//))")
 """Matches the separator before a URL, also if its scheme or its ``://`` is mistyped."""
+_CHANNEL = re.compile(r"#\w")
+"""Matches the start of a comment that may be meant as a channel."""
 
 
 def read_all_receivers(paths: Sequence[Path], cluster_name: str = "") -> list[Receiver]:
@@ -37,9 +39,11 @@ def read_receivers(path: Path, cluster_name: str = "", file_number: int = 0) -> 
     """
     watch_libraries()
     receivers: dict[str, Receiver] = {}
-    for number, line in enumerate(_read_lines(path), 1):
-        urls, mistakes = _parse_line(line)
+    for number, (line, comment) in enumerate(_read_lines(path), 1):
+        urls, line_mistakes = _parse_line(line)
         for url in urls:
+            own_comment = comment if url == urls[-1] else ""
+            mistakes = [*line_mistakes, *_comment_mistakes(url, own_comment)]
             receiver = Receiver(url, number, cluster_name, mistakes, file_number)
             if receiver.key in receivers:
                 raise ValueError(f"line {number} repeats line {receivers[receiver.key].line}; remove one of them")
@@ -51,7 +55,8 @@ def read_receivers(path: Path, cluster_name: str = "", file_number: int = 0) -> 
     return list(receivers.values())
 
 
-def _read_lines(path: Path) -> list[str]:
+def _read_lines(path: Path) -> list[tuple[str, str]]:
+    """Return the content and the comment of each line."""
     try:
         with path.open("rb") as file:
             content = file.read(_MAX_FILE_BYTES + 1)
@@ -61,7 +66,25 @@ def _read_lines(path: Path) -> list[str]:
         raise ValueError(f"it can't be read ({reason}); use a file with one URL in each line") from None
     if len(content) > _MAX_FILE_BYTES:
         raise ValueError(f"it is over {_MAX_FILE_BYTES} bytes long; use a file with one URL in each line")
-    return content_lines(content)
+    return commented_lines(content)
+
+
+def _comment_mistakes(url: str, comment: str) -> list[str]:
+    """Return a clause if the comment after a URL may be meant as a further channel of its service; otherwise none."""
+    plugin = load_plugin(url) if _CHANNEL.match(comment) else None
+    if plugin is None:
+        return []
+    has_channels = any(token.get("prefix") == "#" for token in plugin.template_tokens.values())
+    if not has_channels:
+        return []
+    # Mattermost would take a channel in the path for its token. And the path of a service's own webhook is fixed.
+    is_native_url = url.lower().startswith(("http://", "https://"))
+    has_targets_in_path = not is_native_url and any("{targets}" in template for template in plugin.templates)
+    example = "/#a/#b or ?to=#a,#b" if has_targets_in_path else "?to=#a,#b"
+    return [
+        f"has a comment that looks like a channel, which is ignored; if it is one, list the channels as in {example},"
+        " and otherwise write a space after the #"
+    ]
 
 
 def _parse_line(line: str) -> tuple[list[str], list[str]]:
