@@ -65,8 +65,17 @@ test("if the daemon has known the shard before, the time of a restated election 
 
 test("an election of a connected node is exact, also if its event is a little late", () => {
   const late = { ...led(7, 1, 90_000), changed_ms: 90_050 };
-  const { sentence, rows } = shardPanel(node(1, "up", 90_000), unreported(90_000), late);
+  const { sentence, rows } = shardPanel(node(1, "up", 89_000), unreported(90_000), late);
   assert.deepEqual([sentence, rows.at(-1)], ["Led by db-1 for 10 s, term 1.", [90_050, "db-1 elected"]]);
+});
+
+test("the time of an election is not known if the leader's own connection has made the previous status", () => {
+  const restated = { ...led(7, 1, 90_000), changed_ms: 90_050 };
+  const { sentence, rows } = shardPanel(node(1, "up", 90_000), unreported(90_000), restated);
+  assert.deepEqual(
+    [sentence, rows.at(-1)],
+    ["Led by db-1 for at least 10 s, term 1.", [90_050, "db-1 seen as leader"]],
+  );
 });
 
 test("the time without a leader is a lower bound only if it continues after a time without data", () => {
@@ -80,6 +89,33 @@ test("an election during a stop of the daemon is listed at its own time", () => 
   const late = { ...led(7, 2, 60_000, 1), changed_ms: 90_000, term: 2 };
   const { sentence, rows } = shardPanel(led(7, 1, 1_000), unseen(1, 20_000), node(2, "up", 90_000), late);
   assert.deepEqual([sentence, rows.at(-1)], ["Led by db-2 for 40 s, term 2.", [60_000, "db-2 elected"]]);
+});
+
+test("an election that would not come after the previous line stays at the time of its status", () => {
+  const restarted = { ...away(7, 1, 20_000), changed_ms: 85_000 };
+  for (const electedAt of [60_000, 85_000]) {
+    const late = { ...led(7, 2, electedAt, 1), changed_ms: 90_000, term: 2 };
+    const { rows } = shardPanel(led(7, 1, 1_000), restarted, node(2, "up", 90_000), late);
+    assert.deepEqual(rows.slice(1), [
+      [85_000, "leader not known: db-1 restarted"],
+      [90_000, "db-2 seen as leader"],
+    ]);
+  }
+});
+
+test("several late elections keep their own times if these are in order", () => {
+  const first = { ...led(7, 2, 60_000, 1), changed_ms: 90_000, term: 2 };
+  const second = { ...led(7, 3, 70_000, 2), changed_ms: 91_000, term: 3 };
+  assert.deepEqual(shardPanel(led(7, 1, 1_000), first, second).rows.slice(1), [
+    [60_000, "db-2 elected"],
+    [70_000, "db-3 elected"],
+  ]);
+});
+
+test("the time without a leader ends at the time of a late election", () => {
+  const late = { ...led(7, 2, 53_000, 1), changed_ms: 90_000, term: 2 };
+  const { rows } = shardPanel(led(7, 1, 1_000), leaderless(7, 1, 50_000), late);
+  assert.deepEqual(rows.at(-1), [53_000, "db-2 elected, after 3.0 s"]);
 });
 
 test("the age of a node's verdict is a lower bound if the daemon has not seen its start", () => {

@@ -265,8 +265,9 @@ export class ClusterHistory {
       return previous.leader === undefined && !hadLeader;
     }
     // A node that connects restates its last election. The daemon dates it no earlier than the previous state.
-    const hasConnectedLater = this.verdict(leader, changedAt)?.at > since;
-    return hasConnectedLater && since === previous.since;
+    // That state can have begun with the leader's own connection, at the same time.
+    const hasConnectedSince = this.verdict(leader, changedAt)?.at >= since;
+    return hasConnectedSince && since === previous.since;
   }
 
   #addPhase({ shard: id, kind }, moves, at) {

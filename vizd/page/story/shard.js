@@ -63,7 +63,8 @@ export class ShardStory {
     const { store } = this.page;
     const all = [
       ...otherEvents(events, name),
-      ...leaderChanges(store.clusterHistory, id, name),
+      // Sorting keeps the order of lines with the same time, so the newest must come first here too.
+      ...leaderChanges(store.clusterHistory, id, name).reverse(),
       ...stalls(store, id, name, at),
     ];
     const newestFirst = sortedBy(all, (row) => -row.at).filter((row) => row.at <= at);
@@ -137,9 +138,11 @@ const REASONS = {
   "stepped-down": "stepped down",
 };
 
-/** Who led, why that ended, and for how long there was no leader. */
+/** Who led, why that ended, and for how long there was no leader. The times of the lines never decrease. */
 export function leaderChanges(clusterHistory, id, name) {
   const { times, values } = clusterHistory.shards.get(id)?.leaders ?? { times: [], values: [] };
+  // An election can be moved to an earlier time, but only to one after that of the previous line.
+  const lineTimes = [...times];
   return values.flatMap(({ leader, why, before, term, since, mayBeOlder }, index) => {
     const at = times[index];
     if (why === FORGOTTEN) return { at, value: "", text: "no longer reported" };
@@ -152,13 +155,16 @@ export function leaderChanges(clusterHistory, id, name) {
     if (leader === null) return { at, value, text: `no leader${reason}` };
     if (leader === undefined) return { at, value, text: `leader not known${reason}` };
     const followsNoLeader = values[index - 1]?.leader === null;
-    const after = followsNoLeader ? `, after ${formatExactDuration(at - times[index - 1])}` : "";
-    if (why === "returned") return { at, value, text: `${name(leader)} seen as leader again${after}` };
-    if (mayBeOlder || wasSeenOnly(clusterHistory, leader, before !== undefined)) {
-      return { at, value, text: `${name(leader)} seen as leader${after}` };
-    }
+    const after = (end) => (followsNoLeader ? `, after ${formatExactDuration(end - times[index - 1])}` : "");
+    if (why === "returned") return { at, value, text: `${name(leader)} seen as leader again${after(at)}` };
     // An election can be much older than its status, as when a node reports it after a restart of the daemon.
-    const electedAt = at - since > LATE_MS ? since : at;
-    return { at: electedAt, value, text: `${name(leader)} elected${after}` };
+    const isLate = at - since > LATE_MS;
+    const wouldBreakOrder = isLate && index > 0 && since <= lineTimes[index - 1];
+    if (mayBeOlder || wouldBreakOrder || wasSeenOnly(clusterHistory, leader, before !== undefined)) {
+      return { at, value, text: `${name(leader)} seen as leader${after(at)}` };
+    }
+    const electedAt = isLate ? since : at;
+    lineTimes[index] = electedAt;
+    return { at: electedAt, value, text: `${name(leader)} elected${after(electedAt)}` };
   });
 }
