@@ -31,6 +31,26 @@ test("the worst shards are first, then the slowest, and those that were never op
   assert.deepEqual(order(), [4, 3, 40, 2, 1, 0]);
 });
 
+/** The order of shard 1, which is the slower one, and of shard 2, which has a replica on node 4. */
+function orderWithNode4(verdict, measurements = {}) {
+  const nodes = [node(1), node(2), node(3), node(4, verdict)];
+  const shards = [
+    { ...shard(1, 1), replicas: [1, 2, 3] },
+    { ...shard(2, 1), replicas: [1, 2, 4] },
+  ];
+  const measured = measuredOf([{ shard: 1, fsync_p99_ms: 80, ...measurements }]);
+  return tableRows(modelOf(nodes, shards), measured, { column: "writes", text: "" }).map((each) => each.id);
+}
+
+test("a shard that has lost its spare replica is after those with stalls, and before those that are well", () => {
+  assert.deepEqual(orderWithNode4("dead"), [2, 1]);
+  assert.deepEqual(orderWithNode4("dead", { stalls: 1 }), [1, 2]);
+});
+
+test("a partition does not change the order of shards that take writes", () => {
+  assert.deepEqual(orderWithNode4("partitioned"), [1, 2]);
+});
+
 test("a column sorts the highest value first, and a shard without one after all others", () => {
   assert.deepEqual(order({ column: "heat" }).slice(0, 2), [1, 2]);
   assert.deepEqual(order({ column: "shard", isReversed: true }), [40, 4, 3, 2, 1, 0]);

@@ -85,11 +85,19 @@ function areSeparated(one, other) {
   return (one?.verdict === "partitioned") !== (other?.verdict === "partitioned");
 }
 
-/** Whether a shard takes writes, has lost a replica, and would lose its majority with one more. */
-export function lacksSpare({ writes, replicas, leader }, byNode) {
-  // A shard can have its majority on the smaller side of a partition. So the side of its leader counts.
-  const isUsable = (node) => !isLost(node) && !areSeparated(node, byNode.get(leader));
-  const remaining = replicas.filter((id) => isUsable(byNode.get(id))).length;
+/** Whether a shard takes writes, misses a replica, and would lose its majority with one more. */
+function lacksSpareAmong({ writes, replicas }, isUsable) {
+  const remaining = replicas.filter(isUsable).length;
   const majority = Math.floor(replicas.length / 2) + 1;
   return writes === "yes" && remaining < replicas.length && remaining <= majority;
 }
+
+/** Whether a shard that takes writes has no spare replica, because replicas are lost or cut off from its leader. */
+export function lacksSpare(shard, byNode) {
+  // A shard can have its majority on the smaller side of a partition. So the side of its leader counts.
+  const isUsable = (node) => !isLost(node) && !areSeparated(node, byNode.get(shard.leader));
+  return lacksSpareAmong(shard, (id) => isUsable(byNode.get(id)));
+}
+
+/** Like `lacksSpare`, but a partition does not count. */
+export const hasLostSpare = (shard, byNode) => lacksSpareAmong(shard, (id) => !isLost(byNode.get(id)));

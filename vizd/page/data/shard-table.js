@@ -1,4 +1,5 @@
 /** The rows of the table of shards, their order, and the bars above them. Pure. */
+import { hasLostSpare } from "./faults.js";
 import { countBy, sortedBy, sum } from "./lists.js";
 import { STAKE_WORDS, stakeOf } from "./stake.js";
 
@@ -6,15 +7,18 @@ import { STAKE_WORDS, stakeOf } from "./stake.js";
 const UNUSED = ["not-open", "partly-open", "left"];
 
 /** The conditions of shards, the worst first. */
-const CONDITIONS = ["no writes", "at risk", "in an incident", "not known", "stalls", "well", "unused"];
+const CONDITIONS = ["no writes", "at risk", "in an incident", "not known", "stalls", "no spare", "well", "unused"];
 
-function conditionOf({ writes, isAtRisk, reason, problem, stalls }) {
+function conditionOf(row, byNode) {
+  const { writes, isAtRisk, reason, problem, stalls } = row;
   if (isAtRisk) return "at risk";
   if (UNUSED.includes(reason)) return "unused";
   if (writes === "no") return "no writes";
   if (problem) return "in an incident";
   if (writes !== "yes") return "not known";
-  return stalls ? "stalls" : "well";
+  if (stalls) return "stalls";
+  // A partition does not count: gossip changes its sides for moments, so the rows would jump and jump back.
+  return hasLostSpare(row, byNode) ? "no spare" : "well";
 }
 
 /** A key that puts the highest value of `field` first, and unknown values last. */
@@ -23,7 +27,7 @@ const highestFirst = (field) => (row) => -(row[field] ?? -1);
 /** By column, the key that its rows are sorted by, the lowest first. */
 const KEYS = {
   shard: (row) => row.id,
-  writes: (row) => CONDITIONS.indexOf(conditionOf(row)),
+  writes: (row, { byNode }) => CONDITIONS.indexOf(conditionOf(row, byNode)),
   leader: (row, { nodes, byNode }) => nodes.indexOf(byNode.get(row.leader)),
   replicas: (row, { byNode }) => row.replicas.filter((node) => byNode.get(node)?.verdict === "up").length,
   elections: highestFirst("elections"),
@@ -73,7 +77,9 @@ export function tableRows(model, measured, { column, isReversed, bar, text }) {
   // Sorting is stable, so equal rows are the slowest first, and then by number.
   if (column === "writes" && !text) rows = sortedBy(rows, KEYS.fsync);
   const sign = isReversed ? -1 : 1;
-  return sortedBy(rows, (row) => sign * KEYS[column](row, model));
+  // Sorting needs the key of a row many times, and some keys look at each replica.
+  const keyed = rows.map((row) => ({ row, key: sign * KEYS[column](row, model) }));
+  return sortedBy(keyed, ({ key }) => key).map(({ row }) => row);
 }
 
 /** A shard of the model with its measurements. This runs for each of thousands of shards, so it uses no spread. */
