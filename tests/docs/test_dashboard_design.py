@@ -83,6 +83,10 @@ class LayoutTests(SynchronousTestCase):
         variables = [variable["name"] for variable in dashboard()["templating"]["list"]]
         self.assertEqual((dashboard()["uid"], variables), ("norikv-vizd", ["datasource", "job", "instance"]))
 
+    def test_it_starts_with_the_default_data_source(self) -> None:
+        datasource, *_ = dashboard()["templating"]["list"]
+        self.assertEqual(datasource["current"], {"text": "default", "value": "default"})
+
     def test_ids_and_titles_are_unique(self) -> None:
         rows = [panel for panel in dashboard()["panels"] if panel["type"] == "row"]
         for key in ("id", "title"):
@@ -123,7 +127,8 @@ class LayoutTests(SynchronousTestCase):
     def test_the_rows_about_the_daemon_are_last_and_collapsed(self) -> None:
         rows = [panel for panel in dashboard()["panels"] if panel["type"] == "row"]
         self.assertEqual(
-            [(row["title"], row["collapsed"]) for row in rows[:2]], [("Now", False), ("The cluster", False)]
+            [(row["title"], row["collapsed"]) for row in rows[:2]],
+            [("At the end of the time range", False), ("The cluster", False)],
         )
         for row in rows[2:]:
             self.assertTrue(row["title"].startswith("The daemon") and row["collapsed"], row["title"])
@@ -180,7 +185,7 @@ class ColorTests(SynchronousTestCase):
     def test_the_tile_data_is_red_while_a_daemon_is_down_or_stale(self) -> None:
         [mapping] = panel_titled("Data")["fieldConfig"]["defaults"]["mappings"]
         red = {result["text"] for result in mapping["options"].values() if meaning_of(result["color"]) == TROUBLE}
-        self.assertEqual(red, {"stale", "no answer", "no daemon"})
+        self.assertEqual(red, {"stale", "no answer", "no data"})
 
     def test_a_tile_is_green_only_for_a_count_of_0(self) -> None:
         for tile in panels_of_type("stat"):

@@ -106,7 +106,7 @@ class FirstScreenTests(QueryTestCase):
         self.check_tiles([input_series("up", "a", {}, "1")], "no answer", NOT_KNOWN)
 
     def test_without_a_target_there_is_no_all_clear(self) -> None:
-        self.check_tiles([], "no daemon", NOT_KNOWN)
+        self.check_tiles([], "no data", NOT_KNOWN)
 
     def test_a_healthy_cluster_gives_no_all_clear_for_one_whose_daemon_is_down(self) -> None:
         self.check_tiles([*daemon("a"), input_series("up", "b", {}, "0")], "no answer", NOT_KNOWN)

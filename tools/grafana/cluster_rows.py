@@ -1,4 +1,4 @@
-"""The rows of the dashboard about the cluster. The first one fills the first screen, and shows the present."""
+"""The rows of the dashboard about the cluster. The first one fills the first screen."""
 
 from tools.grafana import colors
 from tools.grafana.panels import Bars, IncidentTable, Lines, Row, Series, Tile
@@ -24,7 +24,7 @@ def by_node(query: str) -> Series:
 
 
 def _count(name: str, *matchers: str) -> str:
-    """Return the present sum of a metric over all clusters."""
+    """Return the latest sum of a metric over all clusters."""
     return f"sum({log_latest(name, *matchers)})"
 
 
@@ -106,19 +106,20 @@ def _requests_by_status() -> list[Series]:
     ]
 
 
-_NOW = Row(
+_END_OF_RANGE = Row(
     id=1,
-    title="Now",
+    title="At the end of the time range",
     panels=[
         Tile(
             id=44,
             title="Data",
-            shows="Whether the last scrape shows the present state of the cluster. With several daemons, the worst one "
-            "counts. This does not say that the cluster is healthy.",
-            worry="If it is not `current`, an outage can be missing from all panels. `stale`: a daemon stores no new "
-            "events, and its /health has the reason. `no answer`: a scrape has failed. `no daemon`: none has "
-            "answered in this time range, or Prometheus has no such target. `no nodes`: a daemon knows no node. If "
-            "another daemon shares the log, select it in Instance.",
+            shows="Whether the state of the cluster at the end of the time range is known. With several daemons, the "
+            "worst one counts. This does not say that the cluster is healthy.",
+            worry="If it is not `current`, an outage can be missing from all panels. `no data`: the time range ends "
+            "in the future, as after zooming out or with Today. Or no daemon has answered in this range, or "
+            "Prometheus has no such target at its end. `stale`: a daemon stores no new events, and its /health has "
+            "the reason. `no answer`: a scrape has failed. `no nodes`: a daemon knows no node. If another daemon "
+            "shares the log, select it in Instance.",
             query=data_state(),
             words={
                 # Not green, because it is also current during an outage.
@@ -126,7 +127,7 @@ _NOW = Row(
                 DataState.NO_NODES: ("no nodes", colors.UNKNOWN),
                 DataState.STALE: ("stale", colors.CRITICAL),
                 DataState.NO_ANSWER: ("no answer", colors.CRITICAL),
-                DataState.NO_TARGET: ("no daemon", colors.CRITICAL),
+                DataState.NO_TARGET: ("no data", colors.CRITICAL),
             },
             width=4,
         ),
@@ -168,8 +169,8 @@ _NOW = Row(
         Tile(
             id=6,
             title="Critical findings",
-            shows="The critical problems that last now, including silenced ones. An incident combines related "
-            "findings, and can stay open and critical after they have ended.",
+            shows="The critical problems that last at the end of the time range, including silenced ones. An incident "
+            "combines related findings, and can stay open and critical after they have ended.",
             worry="Above 0, even if all other tiles are green: a disk may be filling up, or writes may be lost.",
             query=_problems(_count("findings_open", 'severity="critical"')),
             width=4,
@@ -271,7 +272,9 @@ _CLUSTER = Row(
             id=41,
             title="Requests, by outcome",
             shows="The gRPC requests per second of all watched nodes, as a mean of the last minute. A dead node keeps "
-            f"its rate for up to a minute. {_WORST_OF_A_BAR}",
+            "its rate for up to a minute. A bar of several scrapes adds the nodes' peaks, which can be of different "
+            "moments. So it can show more errors per second than the cluster ever had. For `success`, it adds the "
+            "nodes' lowest rates.",
             worry="`error` appears, or `success` falls. `unanswered` requests hang, or were cancelled or invalid. "
             "`not_leader` is normal if clients then try another node.",
             empty=_ONLY_WATCHED,
@@ -303,4 +306,4 @@ _CLUSTER = Row(
     ],
 )
 
-CLUSTER_ROWS = (_NOW, _CLUSTER)
+CLUSTER_ROWS = (_END_OF_RANGE, _CLUSTER)

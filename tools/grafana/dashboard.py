@@ -13,7 +13,14 @@ __all__ = ["dashboard_json"]
 def dashboard_json() -> str:
     """Return the file that users import into Grafana."""
     variables = [
-        {"name": "datasource", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
+        {
+            "name": "datasource",
+            "label": "Prometheus",
+            "type": "datasource",
+            "query": "prometheus",
+            # Without it, Grafana takes the first Prometheus by its name.
+            "current": {"text": "default", "value": "default"},
+        },
         _label_variable("job", "norikv_vizd_build_info"),
         _label_variable("instance", 'norikv_vizd_build_info{job=~"$job"}'),
     ]

@@ -68,7 +68,7 @@ class Panel:
 
 @dataclass(frozen=True, kw_only=True)
 class Tile(Panel):
-    """A present count of problems. It is green if it is 0, and grey without a value.
+    """A count of problems at the end of the time range. It is green if it is 0, and grey without a value.
 
     :ivar color: of a count above 0.
     :ivar words: the text and the colour of values that are no counts.
@@ -159,7 +159,7 @@ class Plot(Panel):
     unit: str = "none"
     least_top: float = 1
     shades: str = colors.NEUTRAL
-    empty: str = "No daemon has answered in this time."
+    empty: str = "There are no values for this time."
 
     def _style(self) -> Json:
         raise NotImplementedError

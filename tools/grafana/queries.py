@@ -32,7 +32,7 @@ _LONGEST_SCRAPE_GAP = "1h"
 
 
 class DataState(IntEnum):
-    """Whether the dashboard knows the present state of the cluster. A higher value is worse."""
+    """Whether the dashboard knows the state of the cluster at the end of its time range. A higher value is worse."""
 
     CURRENT = 0
     NO_NODES = 1
