@@ -115,9 +115,15 @@ class ReceiverTests(SynchronousTestCase):
             ("mmosts://h.example/token", ["?to=#a,#b"]),
         ):
             [receiver] = read_receivers(self.file(f"{url} #b"))
-            examples = re.findall(r"\S+#b", str(receiver.warning))
+            examples = re.findall(r"\S+#b\b", str(receiver.warning))
             self.assertEqual(examples, expected)
             self.assertEqual({len(load_plugin(url + example)) for example in examples}, {2})
+
+    def test_that_warning_says_how_to_add_channels_to_a_query(self) -> None:
+        url = "mmosts://h.example/token?image=no"
+        [receiver] = read_receivers(self.file(f"{url} #b"))
+        self.assertIn("after another parameter, &to=#a,#b;", str(receiver.warning))
+        self.assertEqual(len(load_plugin(f"{url}&to=#a,#b")), 2)
 
     def test_a_comment_between_two_kinds_of_line_ends_keeps_its_line(self) -> None:
         path = self.file(f"json://a/1\r# On call\n{SLACK} #dev")

@@ -77,14 +77,21 @@ def _comment_mistakes(url: str, comment: str) -> list[str]:
     has_channels = any(token.get("prefix") == "#" for token in plugin.template_tokens.values())
     if not has_channels:
         return []
+    example = _example_with_channels(url, plugin.templates)
+    return [
+        f"has a comment that looks like a channel, which is ignored; if it is one, list the channels as in {example};"
+        " otherwise write a space after the #"
+    ]
+
+
+def _example_with_channels(url: str, templates: Sequence[str]) -> str:
+    """Return how this URL can end with two channels. ``templates`` are the forms of URLs that its plugin accepts."""
+    if "?" in url:
+        return "?to=#a,#b or, after another parameter, &to=#a,#b"
     # Mattermost would take a channel in the path for its token. And the path of a service's own webhook is fixed.
     is_native_url = url.lower().startswith(("http://", "https://"))
-    has_targets_in_path = not is_native_url and any("{targets}" in template for template in plugin.templates)
-    example = "/#a/#b or ?to=#a,#b" if has_targets_in_path else "?to=#a,#b"
-    return [
-        f"has a comment that looks like a channel, which is ignored; if it is one, list the channels as in {example},"
-        " and otherwise write a space after the #"
-    ]
+    has_targets_in_path = not is_native_url and any("{targets}" in template for template in templates)
+    return "/#a/#b or ?to=#a,#b" if has_targets_in_path else "?to=#a,#b"
 
 
 def _parse_line(line: str) -> tuple[list[str], list[str]]:
