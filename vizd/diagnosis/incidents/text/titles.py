@@ -111,7 +111,7 @@ def _failures_clause(
 def _forecast_clauses(cause: Cause, labels: Labels) -> Iterator[str]:
     """Yield which disks are running out, except those of nodes that are away or whose storage has failed already.
 
-    Such a disk can be the only reason for a page, so the title must name it.
+    Such a disk can be the only reason for a page, which would otherwise name only the absent nodes.
     """
     absent_nodes = {absence.node for absence in cause.absences}
     failed_nodes = nodes_of(problem for problem in cause.problems if problem.is_failure_of_storage)
