@@ -11,8 +11,12 @@ export const sum = (values) => values.reduce((total, value) => total + value, 0)
 export const mean = (values) => sum(values) / values.length;
 export const clamp = (value, least, most) => Math.max(least, Math.min(most, value));
 
-/** A sorted copy of `items`, the lowest `key` first. */
-export const sortedBy = (items, key) => [...items].sort((one, other) => key(one) - key(other));
+/** A sorted copy of `items`, the lowest key first. A key can be costly, so it is computed once for each item. */
+export function sortedBy(items, keyOf) {
+  const keyed = [...items].map((item) => ({ item, key: keyOf(item) }));
+  keyed.sort((one, other) => one.key - other.key);
+  return keyed.map(({ item }) => item);
+}
 
 /** A map from each key to the number of items that have it. */
 export function countBy(items, keyOf) {

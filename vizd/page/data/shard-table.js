@@ -77,9 +77,7 @@ export function tableRows(model, measured, { column, isReversed, bar, text }) {
   // Sorting is stable, so equal rows are the slowest first, and then by number.
   if (column === "writes" && !text) rows = sortedBy(rows, KEYS.fsync);
   const sign = isReversed ? -1 : 1;
-  // Sorting needs the key of a row many times, and some keys look at each replica.
-  const keyed = rows.map((row) => ({ row, key: sign * KEYS[column](row, model) }));
-  return sortedBy(keyed, ({ key }) => key).map(({ row }) => row);
+  return sortedBy(rows, (row) => sign * KEYS[column](row, model));
 }
 
 /** A shard of the model with its measurements. This runs for each of thousands of shards, so it uses no spread. */
