@@ -20,6 +20,7 @@ from vizd.eventlog.marks import CLOSED, SILENT
 __all__ = [
     "absence_clause",
     "have_same_values",
+    "names_partition",
     "past_kind",
     "problem_clause",
     "sides_of",
@@ -152,24 +153,23 @@ def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels:
 
     :param links: the broken links of the partitioned ones.
     """
-    remaining_nodes = {absence.node for absence in absences}
-    if is_past and len(remaining_nodes) > 1 and _is_rolling_restart(absences):
-        return labels.clause("{node} restarted in turn", remaining_nodes)
+    absent_nodes = {absence.node for absence in absences}
+    if is_past and len(absent_nodes) > 1 and _is_rolling_restart(absences):
+        return labels.clause("{node} restarted in turn", absent_nodes)
 
     templates = _PAST_TEMPLATES if is_past else _PRESENT_TEMPLATES
-    nodes_by_kind = _nodes_by_kind(absences, is_past=is_past)
     clauses = []
-    for kind in _KINDS:
-        # A node with several absences is named only for the worst.
-        nodes = nodes_by_kind.get(kind, set()) & remaining_nodes
-        if not nodes:
-            continue
-        remaining_nodes -= nodes
+    for kind, nodes in _nodes_by_worst_kind(absences, is_past=is_past).items():
         if kind == PARTITIONED:
             clauses.append(_partition_clause(nodes, links, labels, is_past=is_past))
         else:
             clauses.append(labels.clause(templates[kind], nodes))
     return "; ".join(clauses)
+
+
+def names_partition(absences: Sequence[Absence], *, is_past: bool) -> bool:
+    """Return whether ``absence_clause`` says that nodes can't reach each other."""
+    return PARTITIONED in _nodes_by_worst_kind(absences, is_past=is_past)
 
 
 def _is_rolling_restart(absences: Sequence[Absence]) -> bool:
@@ -184,15 +184,23 @@ def _is_rolling_restart(absences: Sequence[Absence]) -> bool:
     return are_consecutive and are_alike and all(absence.is_restart for absence in absences)
 
 
-def _nodes_by_kind(absences: Iterable[Absence], *, is_past: bool) -> dict[str, set[int]]:
-    """Return the nodes of some absences by the values of ``_KINDS``."""
+def _nodes_by_worst_kind(absences: Iterable[Absence], *, is_past: bool) -> dict[str, set[int]]:
+    """Return the nodes of some absences by ``_KINDS``, in that order. A node with several counts only for the worst."""
     nodes_by_kind: dict[str, set[int]] = {}
     for absence in absences:
         kind = past_kind(absence) if is_past else absence.kind
         if kind == SUSPECTED:
             kind = UNREACHABLE
         nodes_by_kind.setdefault(kind, set()).add(absence.node)
-    return nodes_by_kind
+
+    nodes_by_worst_kind = {}
+    counted: set[int] = set()
+    for kind in _KINDS:
+        nodes = nodes_by_kind.get(kind, set()) - counted
+        if nodes:
+            nodes_by_worst_kind[kind] = nodes
+            counted |= nodes
+    return nodes_by_worst_kind
 
 
 def _partition_clause(nodes: set[int], links: Collection[Link], labels: Labels, *, is_past: bool) -> str:

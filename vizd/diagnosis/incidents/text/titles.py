@@ -16,6 +16,7 @@ from vizd.diagnosis.incidents.text.cause import Cause
 from vizd.diagnosis.incidents.text.sentences import (
     absence_clause,
     have_same_values,
+    names_partition,
     past_kind,
     problem_clause,
     sides_of,
@@ -34,11 +35,11 @@ from vizd.eventlog.marks import CLOSED, SILENT
 __all__ = ["Text", "past_text", "present_text", "recovery_text", "recurrence_clause"]
 
 _DOUBTS: Mapping[str, str] = {
-    UNREACHABLE: "[it is|they are] down, frozen or cut off",
-    CLOSED: "[it has|they have] not come back",
-    SILENT: "[it|they] may still work",
+    UNREACHABLE: "{they} [is|are] down, frozen or cut off",
+    CLOSED: "{they} [has|have] not come back",
+    SILENT: "{they} may still work",
 }
-"""What may be the matter with nodes that send no data, by the kind of their absence."""
+"""What may be the matter with nodes that send no data, by the kind of their absence. ``_Title`` fills in the nodes."""
 _MIN_DURATION_MS = 1_000
 """A shorter duration would read as "0 s"."""
 _STEADY_LINKS_MS = 5_000
@@ -70,6 +71,29 @@ class Text(NamedTuple):
     past_title: str = ""
 
 
+class _Title(NamedTuple):
+    """A title about absences, and what the sentences after it need to refer to its absent nodes.
+
+    :ivar nodes: the absent nodes.
+    :ivar is_one_fact: it has a single clause about these nodes.
+    :ivar names_others: it also names other nodes or a broken link, so a pronoun could point at the wrong node.
+    """
+
+    clause: str
+    nodes: Collection[int]
+    is_one_fact: bool
+    names_others: bool
+
+    def refer(self, template: str, labels: Labels) -> str:
+        """Fill in a template in which ``{they}``, ``{them}`` or ``{their addresses}`` refers to the absent nodes."""
+        if self.names_others:
+            names = labels.text(self.nodes)
+            words = {"they": names, "them": names, "their addresses": f"the [address|addresses] of {names}"}
+        else:
+            words = {"they": "[it|they]", "them": "[it|them]", "their addresses": "[its address|their addresses]"}
+        return inflected(template.format_map(words), len(self.nodes))
+
+
 # For both tenses.
 
 
@@ -89,9 +113,9 @@ def _unexplained(absences: Sequence[Absence], problems: Sequence[Problem]) -> li
     return [absence for absence in absences if absence.node not in explained_nodes]
 
 
-def _failures_clause(
+def _failures_title(
     cause: Cause, absences: Sequence[Absence], links: Collection[Link], labels: Labels, *, is_past: bool
-) -> str:
+) -> _Title:
     """Return all that is wrong with nodes, such as "node 2 died; fsyncs have stopped on node 3"."""
     absent_nodes = {absence.node for absence in absences}
     other_failures = [
@@ -99,13 +123,19 @@ def _failures_clause(
         for problem in cause.problems
         if (problem.traits.explains_absence or problem.is_failure_of_storage) and problem.node not in absent_nodes
     ]
-    clauses = [absence_clause(absences, links, labels, is_past=is_past)]
+    about_absences = absence_clause(absences, links, labels, is_past=is_past)
+    about_others = []
     for rule, problems in group_by_rule(other_failures):
         template = rule.wording.ended if is_past else rule.wording.title
-        clauses.append(problem_clause(template, problems, labels))
+        about_others.append(problem_clause(template, problems, labels))
     if not is_past:
-        clauses += _forecast_clauses(cause, labels)
-    return "; ".join(clauses)
+        about_others += _forecast_clauses(cause, labels)
+    return _Title(
+        clause="; ".join([about_absences, *about_others]),
+        nodes=absent_nodes,
+        is_one_fact=not _has_several_clauses(about_absences),
+        names_others=bool(about_others) or names_partition(absences, is_past=is_past),
+    )
 
 
 def _forecast_clauses(cause: Cause, labels: Labels) -> Iterator[str]:
@@ -129,14 +159,16 @@ def _has_several_clauses(title: str) -> bool:
     return ";" in title
 
 
-def _new_leaders_clause(cluster: Cluster, absences: Sequence[Absence], *, is_past: bool) -> str:
+def _new_leaders_clause(cluster: Cluster, absences: Sequence[Absence], title: _Title, *, is_past: bool) -> str:
     """Return how many shards have elected other leaders in place of these nodes; an empty string if none has."""
     count = len({shard for absence in absences for shard in absence.new_leaders})
     if not count:
         return ""
-    nodes = {absence.node for absence in absences}
-    owner = inflected("[its|their]", len(nodes))
-    if is_past or any(cluster.statuses.shards_by_leader[node] for node in nodes):
+    owner = inflected("[its|their]", len(title.nodes))
+    if title.names_others:
+        # The names of the owners would be long, and would include nodes that led nothing.
+        shards = shard_count("{shards}", count)
+    elif is_past or any(cluster.statuses.shards_by_leader[node] for node in title.nodes):
         shards = f"{count:,} of {owner} shards"
     elif count > 1:
         shards = f"{owner} {count:,} shards"
@@ -167,17 +199,18 @@ def _present_absences(
     cluster: Cluster, cause: Cause, absences: Sequence[Absence], links: Collection[Link], affected: AffectedShards
 ) -> Text:
     """Return the sentences about nodes that are away."""
-    title = _failures_clause(cause, absences, links, cluster.members.labels, is_past=False)
+    labels = cluster.members.labels
+    title = _failures_title(cause, absences, links, labels, is_past=False)
     # The title is true since the last of its nodes failed. Gossip can add a mere suspicion at any time.
     failed = [absence for absence in absences if absence.kind not in (PARTITIONED, LEFT)]
     since_ms = max(absence.failed_ms for absence in failed or absences)
-    rest = [_shards_clause(cluster, absences, links, affected), _report_age_clause(cluster, links)]
-    # After several clauses, it would not be clear which nodes a sentence with "they" is about.
-    if not _has_several_clauses(title):
-        rest.insert(0, _nodes_clause(cluster, absences, affected))
-    text = Text(title, rest, since_ms, absences=absences, sides=sides_of(links), about_writes=affected.clause())
+    rest = [_shards_clause(cluster, absences, title, links, affected), _report_age_clause(cluster, links)]
+    # Nodes that are away in different ways get no common sentence.
+    if title.is_one_fact:
+        rest.insert(0, title.refer(_nodes_template(cluster, absences, affected), labels))
+    text = Text(title.clause, rest, since_ms, absences=absences, sides=sides_of(links), about_writes=affected.clause())
     if all(absence.was_only_partitioned for absence in absences):
-        return text._replace(past_title=absence_clause(absences, links, cluster.members.labels, is_past=True))
+        return text._replace(past_title=absence_clause(absences, links, labels, is_past=True))
     return text
 
 
@@ -192,33 +225,33 @@ def _report_age_clause(cluster: Cluster, links: Collection[Link]) -> str:
     return f"the last report of this is {duration_text(age_ms)} old, and no writes confirm it" if age_ms else ""
 
 
-def _nodes_clause(cluster: Cluster, absences: Sequence[Absence], affected: AffectedShards) -> str:
-    """Return what else is known about nodes that are away; an empty string if there is nothing useful."""
+def _nodes_template(cluster: Cluster, absences: Sequence[Absence], affected: AffectedShards) -> str:
+    """Return what else is known about nodes that are away, for ``_Title.refer``; empty if there is nothing useful."""
     if affected.stopped:
         return ""
     if affected.at_risk:
         # "They may still work" would take back what the clause about the shards says.
         is_any_silent = any(absence.kind == SILENT for absence in absences)
-        return "" if is_any_silent else _doubt_clause(absences)
+        return "" if is_any_silent else _doubt_template(absences)
     if _are_unwatched(cluster, absences):
-        return inflected("check that --watch has [its address|their addresses]", len(absences))
+        return "check that --watch has {their addresses}"
     if _are_followed(cluster, absences):
-        return inflected("the other nodes still reach [it|them]", len(absences))
+        return "the other nodes still reach {them}"
     # The silence of Swim does not show that a node is reached.
     if all(cluster.members.is_still_reached(absence.node) for absence in absences):
-        return inflected("no node reports [it|them] missing", len(absences))
-    return _doubt_clause(absences)
+        return "no node reports {them} missing"
+    return _doubt_template(absences)
 
 
 def _shards_clause(
-    cluster: Cluster, absences: Sequence[Absence], links: Collection[Link], affected: AffectedShards
+    cluster: Cluster, absences: Sequence[Absence], title: _Title, links: Collection[Link], affected: AffectedShards
 ) -> str:
     """Return what it means for the shards that nodes are away; an empty string if nothing can be said yet."""
     if affected.stopped or affected.at_risk:
         return affected.clause()
     if affected.unseen and _are_followed(cluster, absences) and not _are_unwatched(cluster, absences):
         return shard_count("{shards} that the daemon can't see probably [takes|take] writes", len(affected.unseen))
-    clause = affected.clause() or _new_leaders_clause(cluster, absences, is_past=False)
+    clause = affected.clause() or _new_leaders_clause(cluster, absences, title, is_past=False)
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
     if not clause and not links and not affected.recurring and _do_all_shards_work(cluster):
         return "all shards have a leader" if cluster.shards.has_unproven_writes else "all shards take writes"
@@ -242,12 +275,12 @@ def _do_all_shards_work(cluster: Cluster) -> bool:
     return 0 < working == len(statuses.shards)
 
 
-def _doubt_clause(absences: Sequence[Absence]) -> str:
+def _doubt_template(absences: Sequence[Absence]) -> str:
     """Return what may be the matter with nodes that send no data; an empty string unless it is the same for all."""
     kinds = {absence.kind for absence in absences}
     if len(kinds) > 1:
         return ""
-    return inflected(_DOUBTS.get(kinds.pop(), ""), len(absences))
+    return _DOUBTS.get(kinds.pop(), "")
 
 
 def _present_outage(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem], affected: AffectedShards) -> Text:
@@ -391,14 +424,14 @@ def _past_absences(
     # Several restarts have no single duration, and a node that was removed has not come back.
     lasted_ms = 0 if removals or are_restarts else length_ms(longest)
 
-    title = _failures_clause(cause, absences, links, cluster.members.labels, is_past=True)
+    title = _failures_title(cause, absences, links, cluster.members.labels, is_past=True)
     # "Did not answer" and "sent no data" are incomplete without their duration.
-    is_single = len(absences) == 1 and not _has_several_clauses(title)
+    is_single = len(absences) == 1 and not _has_several_clauses(title.clause)
     needs_duration = is_single and past_kind(longest) in (UNREACHABLE, SILENT) and lasted_ms >= _MIN_DURATION_MS
     suffix = f" for {duration_text(lasted_ms)}" if needs_duration else ""
-    about_shards = impact or [_new_leaders_clause(cluster, absences, is_past=True)]
+    about_shards = impact or [_new_leaders_clause(cluster, absences, title, is_past=True)]
     return Text(
-        title=title,
+        title=title.clause,
         rest=[*about_shards, *removals],
         since_ms=longest.since_ms,
         absences=absences,
