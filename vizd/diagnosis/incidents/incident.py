@@ -148,7 +148,8 @@ class Headline:
     :ivar stake: how bad it is for writes, see ``stake_of`` in ``vizd.diagnosis.incidents.text.affected``.
     :ivar hold_ms: for how long the summary keeps these sentences, so that they can be read; 0: it follows each change.
     :ivar has_timed_out: it has ended without evidence of a recovery, as when a node was away for too long.
-    :ivar totals: sentences that count all shards without writes or at risk; empty unless several effects have these.
+    :ivar totals: sentences for a notification, if the first effect alone would mislead; else empty. They count all
+        shards without writes or at risk, or those of each side of a partition.
     :ivar about_writes: the sentence of the title or the rest that says which shards take no writes; empty if none does.
     :ivar is_recurring: writes keep stopping, so a recovery does not count yet.
     :ivar stop_ms: the start of the longest stop that a shard has now; 0 if all take writes.

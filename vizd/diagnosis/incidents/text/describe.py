@@ -14,7 +14,13 @@ from vizd.diagnosis.incidents.text.advice import past_advice, present_advice
 from vizd.diagnosis.incidents.text.affected import AffectedShards
 from vizd.diagnosis.incidents.text.cause import Cause, main_absences, past_cause, present_cause
 from vizd.diagnosis.incidents.text.changes import current_changes, describe_change
-from vizd.diagnosis.incidents.text.effects import MAX_NUMBERS, effects_of, total_sentences, unopened_clauses
+from vizd.diagnosis.incidents.text.effects import (
+    MAX_NUMBERS,
+    effects_of,
+    side_sentences,
+    total_sentences,
+    unopened_clauses,
+)
 from vizd.diagnosis.incidents.text.node_advice import lost_majorities
 from vizd.diagnosis.incidents.text.steps import steps_of
 from vizd.diagnosis.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
@@ -165,13 +171,14 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     harmless_kinds = (PARTITIONED,) if is_starting else (PARTITIONED, LEFT)
     without_data = {absence.node for absence in cause.absences if absence.kind not in harmless_kinds}
     looping = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
+    effects = effects_of(cluster, affected, lasting, text.sides)
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
         severity=severity,
         stake=affected.stake,
         hold_ms=hold_ms,
-        totals=total_sentences(cluster, affected),
+        totals=total_sentences(cluster, affected) or side_sentences(cluster, effects, text.sides),
         about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
         is_recurring=bool(affected.recurring),
         stop_ms=affected.longest_stop_ms(),
@@ -191,7 +198,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
             cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected), long_at_risk
         ),
         measured=current_changes(record.measured, cluster),
-        effects=effects_of(cluster, affected, lasting, text.sides),
+        effects=effects,
     )
 
 

@@ -14,15 +14,17 @@ from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.members import SEEN
 from vizd.diagnosis.verdicts.nodes.partitions import Sides
-from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
+from vizd.diagnosis.verdicts.phrases import MAX_LISTED, inflected, shard_count, shards_text
 from vizd.diagnosis.verdicts.status import UNREACHABLE, UNUSED_REASONS, WritesReason
 
-__all__ = ["MAX_NUMBERS", "effects_of", "total_sentences", "unopened_clauses"]
+__all__ = ["MAX_NUMBERS", "effects_of", "side_sentences", "total_sentences", "unopened_clauses"]
 
 MAX_NUMBERS = 1_000
 """A list in an incident has at most this many nodes or shards. Its sentences count all."""
 _SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 """The names of the sides of a partition. Further sides have numbers."""
+_MAX_SIDES_CHARACTERS = 200
+"""Longer sentences about the sides would leave a notification too little room for its advice."""
 
 
 def effects_of(cluster: Cluster, affected: AffectedShards, lasting: Sequence[Problem], sides: Sides) -> list[Effect]:
@@ -58,6 +60,24 @@ def total_sentences(cluster: Cluster, affected: AffectedShards) -> tuple[str, ..
     if affected.at_risk:
         return stopped, _risk_sentence(cluster, affected)
     return (stopped,)
+
+
+def side_sentences(cluster: Cluster, effects: Sequence[Effect], sides: Sides) -> tuple[str, ...]:
+    """Return sentences that count the shards of each side of a partition; none if ``effects`` begin with a worse one.
+
+    They cover up to ``MAX_LISTED`` sides. If they would be too long, they count the nodes instead of naming them.
+    """
+    listed = sides[:MAX_LISTED]
+    named = list(_partition_effects(cluster, listed))
+    if not named or named[0] != effects[0]:
+        return ()
+    sentences = [effect.text for effect in named]
+    if len(" ".join(sentences)) > _MAX_SIDES_CHARACTERS:
+        sentences = [effect.text for effect in _partition_effects(cluster, listed, has_names=False)]
+    further_count = len(sides) - len(listed)
+    if further_count:
+        sentences.append(inflected(f"There [is|are] {further_count:,} more [side|sides].", further_count))
+    return tuple(sentences)
 
 
 # The effects that the verdicts of the shards show.
@@ -172,11 +192,13 @@ def _waiting_effects(cluster: Cluster, problems: Iterable[Problem]) -> Iterator[
         yield _effect(f"Writes to {shards_text(shards)} on {cluster.members.labels[node]} wait.", shards, [node])
 
 
-def _partition_effects(cluster: Cluster, sides: Sides) -> Iterator[Effect]:
+def _partition_effects(cluster: Cluster, sides: Sides, *, has_names: bool = True) -> Iterator[Effect]:
+    """Yield how many shards each side leads. Without ``has_names``, a sentence only counts the nodes of its side."""
     for index, side in enumerate(sides):
         name = _SIDE_NAMES[index] if index < len(_SIDE_NAMES) else index + 1
         led = [shard for node in side for shard in cluster.shards.led_by(node)]
-        yield _counting_effect(f"Side {name} ({cluster.members.labels.text(side)}) leads {{shards}}.", led, side)
+        nodes = cluster.members.labels.text(side) if has_names else inflected(f"{len(side):,} [node|nodes]", len(side))
+        yield _counting_effect(f"Side {name} ({nodes}) leads {{shards}}.", led, side)
 
 
 def _slow_leader_effects(cluster: Cluster, problems: Iterable[Problem]) -> Iterator[Effect]:
