@@ -125,6 +125,23 @@ class ReceiverTests(SynchronousTestCase):
         self.assertIn("after another parameter, &to=#a,#b;", str(receiver.warning))
         self.assertEqual(len(load_plugin(f"{url}&to=#a,#b")), 2)
 
+    def test_that_warning_shows_a_list_in_the_parameter_that_the_url_has(self) -> None:
+        for url, parameter in (
+            (f"{SLACK}?to=#ops", "to"),
+            (f"{SLACK}?footer=no;TO=#ops", "to"),
+            ("mmosts://h.example/token?channel=#ops", "channel"),
+            ("mmosts://h.example/token?image=no&channels=#ops", "channels"),
+        ):
+            [receiver] = read_receivers(self.file(f"{url} #b"))
+            self.assertEqual(re.findall(r"\S+#b\b", str(receiver.warning)), [f"{parameter}=#a,#b"])
+            self.assertEqual(len(load_plugin(url.replace("#ops", "#a,#b"))), 2)
+
+    def test_that_warning_shows_no_parameter_that_the_service_ignores(self) -> None:
+        url = f"{SLACK}?channel=#ops"
+        [receiver] = read_receivers(self.file(f"{url} #b"))
+        self.assertIn("after another parameter, &to=#a,#b;", str(receiver.warning))
+        self.assertEqual([len(load_plugin(url + end)) for end in (",#b", "&to=#a,#b")], [1, 2])
+
     def test_a_comment_between_two_kinds_of_line_ends_keeps_its_line(self) -> None:
         path = self.file(f"json://a/1\r# On call\n{SLACK} #dev")
         receivers = read_receivers(path)

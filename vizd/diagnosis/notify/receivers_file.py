@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 from vizd.diagnosis.notify.attempt import watch_libraries
 from vizd.diagnosis.notify.plugins import load_plugin
@@ -19,6 +20,10 @@ _BEFORE_NEXT_URL = re.compile(r"([,;][,;\s]*)(?=[\w+.-]*(?::/|//))")
 """Matches the separator before a URL, also if its scheme or its ``://`` is mistyped."""
 _CHANNEL = re.compile(r"#\w")
 """Matches the start of a comment that may be meant as a channel."""
+_PARAMETER_NAME = re.compile(r"(?:^|[&;])(\w+)=")
+"""Matches a name in a query. Apprise also separates parameters by a semicolon."""
+_CHANNEL_PARAMETERS = ("to", "channel", "channels")
+"""The parameters with which a URL can list channels. Most services have only the first."""
 
 
 def read_all_receivers(paths: Sequence[Path], cluster_name: str = "") -> list[Receiver]:
@@ -77,21 +82,37 @@ def _comment_mistakes(url: str, comment: str) -> list[str]:
     has_channels = any(token.get("prefix") == "#" for token in plugin.template_tokens.values())
     if not has_channels:
         return []
-    example = _example_with_channels(url, plugin.templates)
+    example = _example_with_channels(url, plugin)
     return [
         f"has a comment that looks like a channel, which is ignored; if it is one, list the channels as in {example};"
         " otherwise write a space after the #"
     ]
 
 
-def _example_with_channels(url: str, templates: Sequence[str]) -> str:
-    """Return how this URL can end with two channels. ``templates`` are the forms of URLs that its plugin accepts."""
+def _example_with_channels(url: str, plugin: Any) -> str:
+    """Return how this URL can list two channels."""
+    parameter = _channel_parameter(url, plugin)
+    # Of a parameter that is repeated, Apprise keeps only the last value.
+    if parameter:
+        return f"{parameter}=#a,#b"
     if "?" in url:
         return "?to=#a,#b or, after another parameter, &to=#a,#b"
     # Mattermost would take a channel in the path for its token. And the path of a service's own webhook is fixed.
     is_native_url = url.lower().startswith(("http://", "https://"))
-    has_targets_in_path = not is_native_url and any("{targets}" in template for template in templates)
+    has_targets_in_path = not is_native_url and any("{targets}" in template for template in plugin.templates)
     return "/#a/#b or ?to=#a,#b" if has_targets_in_path else "?to=#a,#b"
+
+
+def _channel_parameter(url: str, plugin: Any) -> str | None:
+    """Return the name of the parameter with which a URL already lists channels; ``None`` if it has none."""
+    _, _, query = url.partition("?")
+    present = {name.lower() for name in _PARAMETER_NAME.findall(query)}
+    for name in _CHANNEL_PARAMETERS:
+        # Slack ignores ``channel``, and for PushPlus it is the way of delivery.
+        lists_channels = plugin.template_args.get(name, {}).get("alias_of") == "targets"
+        if name in present and lists_channels:
+            return name
+    return None
 
 
 def _parse_line(line: str) -> tuple[list[str], list[str]]:
