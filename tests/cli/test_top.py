@@ -248,7 +248,7 @@ class ScreenTests(SynchronousTestCase):
         model.process_message(IncidentUpdate(**incident(steps=[step(f"{NAME} → " * 30)] * findings)), NOW_MS)
         for number in range(findings):
             model.process_message(finding(number), NOW_MS)
-        lines = draw(model, NOW_MS, width, height, View(url="http://x", scroll=scroll, has_unicode=has_unicode))
+        lines = draw(model, NOW_MS, width, height, View(url="http://x", scroll=scroll, has_unicode=has_unicode)).lines
         self.assertLessEqual(len(lines), height)
         for line in lines:
             self.assertLessEqual(line.cell_len, width)
@@ -260,7 +260,7 @@ class ScreenTests(SynchronousTestCase):
         model = Model()
         model.update_statuses(cluster(*statuses))
         model.update_coverage({"nodes": [{"node": 9, "name": "gone", "connected": False, "lost": []}]})
-        return "\n".join(line.plain for line in draw(model, NOW_MS, 100, 40, View()))
+        return "\n".join(line.plain for line in draw(model, NOW_MS, 100, 40, View()).lines)
 
     def test_members_are_shown_by_label_and_verdict_and_shards_by_writes(self) -> None:
         stopped = {"writes": "no", "writes_detail": "Too few replicas."}
@@ -325,7 +325,7 @@ class ScreenTests(SynchronousTestCase):
 
     def test_each_common_size_has_the_advice_impact_and_steps_of_the_incident(self) -> None:
         for size in ((80, 24), (200, 60)):
-            text = "\n".join(line.plain for line in draw(self.outage(), NOW_MS, *size, View()))
+            text = "\n".join(line.plain for line in draw(self.outage(), NOW_MS, *size, View()).lines)
             for expected in (
                 "$ vizctl forget 'node 2'", "40 shards have 1 of 2 replicas.", "7 shards took no writes for up to 2 s.",
                 "22:13:20.1 Node 2 stopped.", "!  two leaders: s30",
@@ -334,7 +334,7 @@ class ScreenTests(SynchronousTestCase):
             self.assertEqual("elections" in text, size == (200, 60))
 
     def test_a_large_screen_has_the_words_and_units_of_the_page_and_the_worst_shards_first(self) -> None:
-        lines = draw(self.outage(), NOW_MS, 200, 30, View(url="http://x"))
+        lines = draw(self.outage(), NOW_MS, 200, 30, View(url="http://x")).lines
         text = "\n".join(" ".join(line.plain[83:].split()) for line in lines)
         self.assertIn(
             "node state leads fsync p99 write pressure requests failed mean latency compacts lost\n"
@@ -357,13 +357,13 @@ class ScreenTests(SynchronousTestCase):
         model.update_statuses(cluster(node_is(3) | {"verdict": "up", "watched": True}))
         rates = {"requests": [120], "requests_failed": [0], "writes_unanswered": [4], "writes_not_leader": [0]}
         model.update_measures({"nodes": [{"node": 3, **rates}]})
-        text = "\n".join(" ".join(line.plain.split()) for line in draw(model, NOW_MS, 100, 30, View()))
+        text = "\n".join(" ".join(line.plain.split()) for line in draw(model, NOW_MS, 100, 30, View()).lines)
         self.assertRegex(text, r"failed writes unanswered mean latency.*\n.* 120/s 0/s 4/s ")
 
     def test_nodes_with_the_same_name_or_the_same_beginning_differ(self) -> None:
         names = ("db-b", "db-b", "x" * 50 + "1", "x" * 50 + "2")
         text = self.text_of(*(node_is(node) | {"name": name} for node, name in enumerate(names)))
-        self.assertRegex(text, r"db-b#0 .*\ndb-b#1 .*\nx+#2 .*\nx+#3 ")
+        self.assertRegex(text, r"db-b#0 .*\ndb-b#1 .*\nx+…x+1 .*\nx+…x+2 ")
 
     def test_missing_events_and_moving_shards_are_shown(self) -> None:
         model = Model()
@@ -373,7 +373,7 @@ class ScreenTests(SynchronousTestCase):
             batch(event("Shard", {"shard": 4, "kind": "Plan"}), snapshot=True, truncated=True), NOW_MS
         )
         model.process_message(batch(event("Shard", {"shard": 5, "kind": "Plan"}), provisional=True), NOW_MS)
-        text = "\n".join(line.plain for line in draw(model, NOW_MS, 160, 40, View()))
+        text = "\n".join(line.plain for line in draw(model, NOW_MS, 160, 40, View()).lines)
         self.assertIn("1,200 events lost by nodes  the state is not complete", text)
         self.assertRegex(text, "(?m)moving: s4 Plan$")
 
@@ -381,7 +381,7 @@ class ScreenTests(SynchronousTestCase):
         model = Model()
         model.update_statuses(cluster(*map(node_is, range(10_000)), *(shard_is(each, each) for each in range(10_000))))
         with timed("top", time.process_time):
-            lines = draw(model, NOW_MS, 200, 50, View())
+            lines = draw(model, NOW_MS, 200, 50, View()).lines
         self.assertLessEqual(len(lines), 50)
 
 
@@ -520,6 +520,15 @@ class TerminalTests(VizctlCase):
         self.assertFalse(any("Node 4 does not answer" in line for line in terminal.screen.display))
         terminal.press(b"p")
         terminal.wait_for("Node 4 does not answer")
+
+    def test_one_key_scrolls_back_from_the_end_of_the_nodes(self) -> None:
+        self.cluster()
+        terminal = Terminal(self, 80, 20)
+        terminal.wait_for("nodes (39)  rows 1-")
+        terminal.press(b"j" * 60)
+        terminal.wait_for("-39")
+        terminal.press(b"k")
+        terminal.wait_for("-38")
 
     def test_signals_restore_the_terminal(self) -> None:
         self.cluster()

@@ -1,10 +1,22 @@
-"""What the sections of the screen of ``top`` are made of: headings, paragraphs, lists and the marks of severities."""
+"""What the sections of the screen of ``top`` are made of: headings, paragraphs, lists, and their marks."""
 
+from rich.cells import cell_len
 from rich.text import Text
 
 from vizd.cli.text import wrap
 
-__all__ = ["INDENT", "STYLES", "heading", "list_item", "more_line", "paragraph", "symbol", "titled"]
+__all__ = [
+    "INDENT",
+    "STYLES",
+    "heading",
+    "list_item",
+    "more_line",
+    "paragraph",
+    "symbol",
+    "titled",
+    "with_dots",
+    "with_more",
+]
 
 STYLES = {"critical": "bold red", "warning": "yellow", "unknown": "magenta", "well": "green"}
 """The style of a line, by the severity of its ``Verdict``, finding or list of shards."""
@@ -12,6 +24,12 @@ _SYMBOLS = {"critical": "!!", "warning": "! ", "unknown": "? ", "well": "ok"}
 """The start of such a line, which shows the severity even without colours."""
 INDENT = 3
 """The width of a symbol with its space."""
+_DOTS = " ..."
+"""Ends a paragraph that is cut."""
+
+
+class _UnfinishedLine(Text):
+    """A line of a paragraph that continues in the next line."""
 
 
 def heading(title: str) -> Text:
@@ -24,6 +42,27 @@ def more_line(command: str) -> Text:
     return Text(f"   more: {command}", "dim")
 
 
+def with_more(first_line: Text, command: str) -> Text:
+    """Return the first line of an incomplete section, followed by the command that shows all of it."""
+    return Text.assemble(first_line, more_line(command))
+
+
+def with_dots(line: Text, width: int, *, may_lose_words: bool = False) -> Text:
+    """Return the last line before a cut. It ends with dots if its paragraph continues, and they fit into ``width``.
+
+    :param may_lose_words: the dots replace the last words if they need that room. The first word always stays.
+    """
+    if not isinstance(line, _UnfinishedLine):
+        return line
+    text = line.plain
+    while cell_len(text + _DOTS) > width:
+        text, _, _ = text.rpartition(" ")
+        has_word = bool(text[INDENT:].strip())
+        if not (may_lose_words and has_word):
+            return line
+    return Text(text + _DOTS, line.style)
+
+
 def titled(title: str, lines: list[Text]) -> list[Text]:
     """Return ``lines`` below a heading. Without lines, there is no heading either."""
     if not lines:
@@ -33,7 +72,10 @@ def titled(title: str, lines: list[Text]) -> list[Text]:
 
 def paragraph(text: str, width: int, indent: int, style: str = "") -> list[Text]:
     """Return ``text`` wrapped to ``width``. All lines but the first start with ``indent`` spaces."""
-    return [Text(line, style) for line in wrap(text, width, indent)]
+    texts = wrap(text, width, indent)
+    unfinished = [_UnfinishedLine(line, style) for line in texts[:-1]]
+    last = [Text(line, style) for line in texts[-1:]]
+    return [*unfinished, *last]
 
 
 def list_item(bullet: str, text: str, width: int, style: str = "") -> list[Text]:

@@ -330,6 +330,12 @@ class Model:
         return sorted(self.findings.values(), key=lambda finding: (finding.severity != "critical", finding.first_ms))
 
     @property
+    def nodes_with_findings(self) -> set[int]:
+        """The nodes that are the subject of an open finding."""
+        nodes = (finding.subject.get("node") for finding in self.findings.values())
+        return {node for node in nodes if isinstance(node, int)}
+
+    @property
     def silences(self) -> list[Silence]:
         """The silences that are in force."""
         if self.summary is None:

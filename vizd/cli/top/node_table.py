@@ -1,6 +1,7 @@
 """The table of nodes on the screen of ``top``. The functions are pure."""
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 
 from rich.text import Text
 
@@ -10,8 +11,10 @@ from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import NodeRow
 from vizd.util.time_units import two_units_text
 
-__all__ = ["node_lines"]
+__all__ = ["LINES_ABOVE_ROWS", "node_lines"]
 
+LINES_ABOVE_ROWS = 2
+"""The heading of the section, and the names of the columns."""
 _COLUMNS = (
     "node",
     "state",
@@ -47,36 +50,81 @@ _MIN_LABEL_WIDTH = 12
 """A label is shortened to a third of the table's width, but never to fewer characters than this."""
 
 
-def node_lines(model: Model, now_ms: int, width: int, *, scroll: int, max_rows: int) -> list[Text]:
-    """Return the section with the nodes. Those with a problem come first.
+def node_lines(
+    model: Model, now_ms: int, width: int, *, scroll: int, max_rows: int, has_unicode: bool = True
+) -> list[Text]:
+    """Return the section with the nodes. Those that are not up come first, and then those with an open finding.
 
-    :param scroll: the number of nodes to skip. The last node is never skipped.
-    :param max_rows: the most nodes that could fit on the screen. Further ones are not formatted, which saves time.
+    :param scroll: the number of nodes to skip. No more are skipped than the last node needs to be shown.
+    :param max_rows: the most nodes to show. The heading says if there are more.
     """
     labels = model.labels
+    members = model.members
     led_counts = model.led_counts()
+    with_findings = model.nodes_with_findings
+    member_labels = {node.number: labels[node.number] for node in members}
     label_width = max(_MIN_LABEL_WIDTH, width // 3)
+    short_labels = _shorten_labels(member_labels, label_width, ellipsis="…" if has_unicode else "...")
 
     def order(node: NodeRow) -> tuple[bool, int, tuple[int, str]]:
-        return node.is_healthy, _STATE_RANKS.get(node.state_word, _OTHER_STATE_RANK), name_order(labels[node.number])
+        name_key = name_order(labels[node.number])
+        if node.is_healthy:
+            return True, node.number not in with_findings, name_key
+        return False, _STATE_RANKS.get(node.state_word, _OTHER_STATE_RANK), name_key
+
+    def has_problem(node: NodeRow) -> bool:
+        is_down = not node.is_healthy and node.state_word != "left"
+        return is_down or node.number in with_findings
 
     def row(node: NodeRow) -> dict[str, str]:
-        label = _shorten_label(labels[node.number], node.number, label_width)
         leads = count_text(led_counts[node.number]) if model.has_statuses else UNKNOWN
         measurements = _measurement_cells(node, model.compaction_count(node))
-        return {"node": label, "state": _state_cell(node, now_ms), "leads": leads, **measurements}
+        return {"node": short_labels[node.number], "state": _state_cell(node, now_ms), "leads": leads, **measurements}
 
-    nodes = sorted(model.members, key=order)
-    first = max(0, min(scroll, len(nodes) - 1))
-    shown = nodes[first : first + max(0, max_rows)]
+    nodes = sorted(members, key=order)
+    row_count = max(0, min(max_rows, len(nodes)))
+    first = max(0, min(scroll, len(nodes) - row_count))
+    positions = range(first, first + row_count)
+    shown = [nodes[position] for position in positions]
+    hidden_problems = sum(map(has_problem, nodes)) - sum(map(has_problem, shown))
     rows = [row(node) for node in shown]
     column_names, *row_texts = table_lines(_useful_columns(shown), rows, width, droppable=_DROPPED_FIRST)
 
-    lines = [heading(f"nodes ({len(nodes)})"), Text(column_names, "bold")]
+    lines = [_heading(len(nodes), positions, hidden_problems, width), Text(column_names, "bold")]
     for node, text in zip(shown, row_texts, strict=True):
         style = "" if node.is_healthy else "red"
         lines.append(Text(text, style))
     return lines
+
+
+def _heading(node_count: int, positions: range, hidden_problems: int, width: int) -> Text:
+    """Return the longest form of the heading that fits. A form that is cut could end in a wrong number.
+
+    :param positions: those of the nodes that are shown, from 0.
+    :param hidden_problems: the number of other nodes that have a problem.
+    """
+    title = heading(f"nodes ({node_count})")
+    if len(positions) == node_count:
+        return title
+
+    rows = "no rows"
+    if len(positions) == 1:
+        rows = f"row {positions.stop}"
+    elif positions:
+        rows = f"rows {positions.start + 1}-{positions.stop}"
+    notes = [rows]
+    if hidden_problems:
+        subject = "1 hidden node has" if hidden_problems == 1 else f"{hidden_problems} hidden nodes have"
+        short = f"! {hidden_problems} hidden"
+        notes = [
+            f"{rows}; {subject} a problem",
+            f"{rows}; {hidden_problems} hidden with a problem",
+            f"{rows}; {short}",
+            short,
+        ]
+    style = "red" if hidden_problems else "dim"
+    forms = (Text.assemble(title, (f"  {note}", style)) for note in notes)
+    return next((form for form in forms if form.cell_len <= width), title)
 
 
 def _useful_columns(nodes: Sequence[NodeRow]) -> list[str]:
@@ -95,13 +143,27 @@ def _useful_columns(nodes: Sequence[NodeRow]) -> list[str]:
     return [column for column in _COLUMNS if column not in unused]
 
 
-def _shorten_label(label: str, number: int, width: int) -> str:
-    """Return a label that fits. A shortened one ends with the number of its node, so that it stays unique."""
+def _shorten_labels(labels: Mapping[int, str], width: int, *, ellipsis: str) -> dict[int, str]:
+    """Return labels that fit and differ, by node. One that a cut would make ambiguous ends with its node's number."""
+    short_labels = {number: _cut_middle(label, width, ellipsis) for number, label in labels.items()}
+    counts = Counter(short_labels.values())
+    for number, label in labels.items():
+        if len(label) > width and counts[short_labels[number]] > 1:
+            suffix = f"#{number}"
+            start = label[: max(1, width - len(suffix))]
+            short_labels[number] = start.replace("…", ellipsis) + suffix
+    return short_labels
+
+
+def _cut_middle(label: str, width: int, ellipsis: str) -> str:
+    """Return a label with at most ``width`` characters. Its end keeps the larger half, because names differ there."""
     if len(label) <= width:
-        return label
-    suffix = f"#{number}"
-    kept_length = max(1, width - len(suffix))
-    return label[:kept_length] + suffix
+        return label.replace("…", ellipsis)
+    kept_length = width - len(ellipsis)
+    # The daemon may have cut the name already. The two cuts then become one.
+    start, _, _ = label[: kept_length // 2].partition("…")
+    _, _, end = label[len(start) - kept_length :].rpartition("…")
+    return start + ellipsis + end
 
 
 def _state_cell(node: NodeRow, now_ms: int) -> str:

@@ -72,6 +72,8 @@ class Top:
         """What is shown while the screen is paused; ``None`` while it is not."""
         self._scroll = 0
         """The number of nodes that the table skips."""
+        self._max_scroll = 0
+        """That of the screen that was drawn last."""
         self._connected = asyncio.Event()
 
     def render(self) -> Group:
@@ -85,7 +87,9 @@ class Top:
             has_unicode=self._has_unicode,
             is_live=self._is_live,
         )
-        return Group(*draw(moment.model, moment.at_ms, width, height, view))
+        screen = draw(moment.model, moment.at_ms, width, height, view)
+        self._max_scroll = screen.max_scroll
+        return Group(*screen.lines)
 
     @property
     def _size(self) -> tuple[int, int]:
@@ -217,10 +221,11 @@ class Top:
         if key == _PAUSE_KEY:
             self._toggle_pause()
         elif key in _DOWN_KEYS:
-            last_node = max(0, len(self.model.members) - 1)
-            self._scroll = min(self._scroll + 1, last_node)
+            self._scroll = min(self._scroll + 1, self._max_scroll)
         elif key in _UP_KEYS:
-            self._scroll = max(0, self._scroll - 1)
+            # More rows may fit than at the last key.
+            shown_scroll = min(self._scroll, self._max_scroll)
+            self._scroll = max(0, shown_scroll - 1)
 
     def _toggle_pause(self) -> None:
         if self._paused_moment is None:

@@ -4,19 +4,19 @@ The verdict and the connection are always at the top. A wide screen with a probl
 left, nodes and shards on the right. Any other screen has one column.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from enum import IntEnum, auto
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from typing import NamedTuple
 
 from rich.text import Text
 
 from vizd.cli.top import sections, shard_sections
-from vizd.cli.top.lines import more_line
+from vizd.cli.top.lines import more_line, with_dots, with_more
 from vizd.cli.top.model import Model
-from vizd.cli.top.node_table import node_lines
+from vizd.cli.top.node_table import LINES_ABOVE_ROWS, node_lines
 
-__all__ = ["KEYS", "View", "draw", "is_large"]
+__all__ = ["KEYS", "Screen", "View", "draw", "is_large"]
 
 KEYS = "q quit   p pause   up/down scroll"
 _MIN_HEIGHT_WITH_KEYS = 5
@@ -38,7 +38,7 @@ class View(NamedTuple):
     """How the model is shown.
 
     :ivar url: the daemon's URL.
-    :ivar scroll: the number of nodes to skip.
+    :ivar scroll: the number of nodes to skip; of a higher one than ``Screen.max_scroll``, only that.
     :ivar is_paused: whether the line about the connection says ``paused`` instead of ``live`` or ``file``.
     :ivar has_unicode: whether characters other than ASCII can be used.
     :ivar is_live: whether the screen is redrawn, and not printed. Its last line then lists the keys.
@@ -49,6 +49,16 @@ class View(NamedTuple):
     is_paused: bool = False
     has_unicode: bool = True
     is_live: bool = True
+
+
+class Screen(NamedTuple):
+    """What ``draw`` has made.
+
+    :ivar max_scroll: the ``View.scroll`` with which the last node comes into view; 0 if all nodes fit.
+    """
+
+    lines: list[Text]
+    max_scroll: int
 
 
 class _Priority(IntEnum):
@@ -68,14 +78,18 @@ class _Section(NamedTuple):
 
     :ivar lines: all its lines, including the heading.
     :ivar wanted: the number of lines that show its most important part. Each section gets these before any gets more.
-    :ivar command: the command that prints the whole content, if there is one. If the section is cut short, its last
-        line names this command.
+    :ivar command: the command that prints the whole content, if there is one. If the section is cut short, its heading
+        names this command, or else its last line.
+    :ivar has_dots: whether a paragraph that is cut ends with dots.
+    :ivar with_length: returns the section in fewer lines, if it can do better than to lose its last ones.
     """
 
     lines: list[Text]
     wanted: int
     priority: _Priority
     command: str = ""
+    has_dots: bool = True
+    with_length: Callable[[int], list[Text]] | None = None
 
 
 def is_large(width: int, height: int) -> bool:
@@ -83,8 +97,8 @@ def is_large(width: int, height: int) -> bool:
     return width >= _WIDE and height >= _TALL
 
 
-def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> list[Text]:
-    """Return the lines of the screen: at most ``height``, each at most ``width`` wide.
+def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> Screen:
+    """Return the screen: at most ``height`` lines, each at most ``width`` wide.
 
     :param now_ms: the daemon's time, from which ages and event rates are computed.
     """
@@ -98,7 +112,8 @@ def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> list
     lines.append(sections.connection_line(model, now_ms, view.url, view.is_paused))
     lines += sections.silence_lines(model, width)
     lines += sections.next_step_lines(model, width, view.url)
-    lines += _body(model, now_ms, width, view, room=content_height - len(lines), has_table=is_large(width, height))
+    body = _body(model, now_ms, width, view, room=content_height - len(lines), has_table=is_large(width, height))
+    lines += body.lines
     del lines[content_height:]
     if has_key_line:
         lines += [Text() for _ in range(content_height - len(lines))]
@@ -109,10 +124,10 @@ def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> list
         if not view.has_unicode:
             line.plain = line.plain.replace("→", "->").replace("…", "...")
         line.truncate(width)
-    return lines
+    return Screen(lines, body.max_scroll)
 
 
-def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_table: bool) -> list[Text]:
+def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_table: bool) -> Screen:
     """Return the sections below the top lines, in at most ``room`` lines.
 
     They form three groups: the urgent ones, those about the cluster, and the background. One column has them in this
@@ -127,25 +142,40 @@ def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_t
         left_width = min(_MAX_LEFT_WIDTH, width * 2 // 5)
         right_width = width - left_width - len(_COLUMN_GAP)
 
+    def nodes_in(line_count: int) -> list[Text]:
+        max_rows = line_count - LINES_ABOVE_ROWS
+        return node_lines(
+            model, now_ms, right_width, scroll=view.scroll, max_rows=max_rows, has_unicode=view.has_unicode
+        )
+
     urgent = _urgent_sections(model, left_width)
-    nodes = node_lines(model, now_ms, right_width, scroll=view.scroll, max_rows=room)
     watched = sections.watched_lines(model, right_width, view.url)
     shards = shard_sections.shard_lines(model, right_width, with_leaders=not has_table)
     cluster = [
-        _Section(nodes, wanted=7, priority=_Priority.NODES),
+        _Section(nodes_in(room), wanted=7, priority=_Priority.NODES, with_length=nodes_in),
         _Section(watched, wanted=3, priority=_Priority.EXTRAS),
-        _Section(shards, wanted=3, priority=_Priority.DETAILS),
+        # In a list of shards, dots already stand for further shards before their total.
+        _Section(shards, wanted=3, priority=_Priority.DETAILS, command="vizctl shards", has_dots=False),
     ]
     background = _background_sections(model, now_ms, left_width, has_unicode=view.has_unicode)
     if has_table:
         neighbours = cluster if has_two_columns else urgent + cluster + background
         table_room = _room_beside(neighbours, room) if view.is_live else _PRINTED_TABLE_LINES
         table = shard_sections.shard_table_lines(model, right_width, table_room)
-        cluster.append(_Section(table, wanted=len(table), priority=_Priority.EXTRAS))
+        cluster.append(_Section(table, wanted=len(table), priority=_Priority.EXTRAS, command="vizctl shards"))
 
     if has_two_columns:
-        return _join_columns(_fit(urgent + background, room), _fit(cluster, room), left_width)
-    return _fit(urgent + cluster + background, room)
+        left = _fit(urgent + background, left_width, room)
+        right = _fit(cluster, right_width, room)
+        lines = _join_columns(chain(*left), chain(*right), left_width)
+        shown_nodes = right[0]
+    else:
+        column = _fit(urgent + cluster + background, width, room)
+        lines = list(chain(*column))
+        shown_nodes = column[len(urgent)]
+    row_count = len(shown_nodes) - LINES_ABOVE_ROWS
+    max_scroll = len(model.members) - row_count if row_count > 0 else 0
+    return Screen(lines, max_scroll)
 
 
 def _urgent_sections(model: Model, width: int) -> list[_Section]:
@@ -180,16 +210,32 @@ def _room_beside(neighbours: Sequence[_Section], room: int) -> int:
     return room - sum(min(len(section.lines), room // 3) for section in neighbours)
 
 
-def _fit(column: Sequence[_Section], room: int) -> list[Text]:
-    """Return at most ``room`` lines of the sections, in their order."""
-    lines = []
-    for section, count in zip(column, _share_lines(column, room), strict=True):
-        lines += section.lines[:count]
-        is_cut_short = count < len(section.lines)
+def _fit(column: Sequence[_Section], width: int, room: int) -> list[list[Text]]:
+    """Return the lines that each section shows. Together, these are at most ``room``."""
+    counts = _share_lines(column, room)
+    return [_shorten(section, count, width) for section, count in zip(column, counts, strict=True)]
+
+
+def _shorten(section: _Section, count: int, width: int) -> list[Text]:
+    """Return a section in ``count`` lines. If it has more, they say so where that has room."""
+    lines = section.lines[:count]
+    if count in (0, len(section.lines)):
+        return lines
+    if section.with_length is not None:
+        return section.with_length(count)
+
+    hint_lines = []
+    if section.command:
+        first_line = with_more(lines[0], section.command)
+        if first_line.cell_len <= width:
+            lines[0] = first_line
         # The hint at the command must not replace the only line below the heading.
-        if section.command and is_cut_short and count > _MIN_SECTION_LINES:
-            lines[-1] = more_line(section.command)
-    return lines
+        elif count > _MIN_SECTION_LINES:
+            lines.pop()
+            hint_lines = [more_line(section.command)]
+    if section.has_dots:
+        lines[-1] = with_dots(lines[-1], width)
+    return lines + hint_lines
 
 
 def _share_lines(column: Sequence[_Section], room: int) -> list[int]:
@@ -219,7 +265,7 @@ def _share_lines(column: Sequence[_Section], room: int) -> list[int]:
     return counts
 
 
-def _join_columns(left: list[Text], right: list[Text], left_width: int) -> list[Text]:
+def _join_columns(left: Iterable[Text], right: Iterable[Text], left_width: int) -> list[Text]:
     lines = []
     for left_line, right_line in zip_longest(left, right, fillvalue=Text()):
         # Start with an empty ``Text``, or the style of the left line would also cover what is appended to it.

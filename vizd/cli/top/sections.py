@@ -13,7 +13,7 @@ from vizd.cli.incident_text import impact_texts, silence_text
 from vizd.cli.table_text import next_steps, watched_note
 from vizd.cli.text import escape_unprintable
 from vizd.cli.times import TIME_OF_DAY
-from vizd.cli.top.lines import INDENT, STYLES, list_item, more_line, paragraph, symbol, titled
+from vizd.cli.top.lines import INDENT, STYLES, list_item, more_line, paragraph, symbol, titled, with_dots
 from vizd.cli.top.model import Model
 from vizd.cli.top.verdict import verdict_of
 from vizd.client.incidents import Impact
@@ -52,10 +52,12 @@ _MAX_FINDINGS_BESIDE_INCIDENT = 5
 
 
 def verdict_lines(model: Model, width: int, max_lines: int) -> list[Text]:
-    """Return how the cluster is doing."""
+    """Return how the cluster is doing, in at most ``max_lines``. That must be at least 1."""
     verdict = verdict_of(model)
     style = STYLES.get(verdict.severity, STYLES["warning"])
-    return list_item(symbol(verdict.severity), verdict.text, width, style)[:max_lines]
+    *lines, last_line = list_item(symbol(verdict.severity), verdict.text, width, style)[:max_lines]
+    # The verdict has no heading that could say that it is cut.
+    return [*lines, with_dots(last_line, width, may_lose_words=True)]
 
 
 def connection_line(model: Model, now_ms: int, url: str, is_paused: bool) -> Text:
