@@ -151,6 +151,19 @@ class KnownLogTests(PageTestCase):
         page.shown(".event-row")
         self.assertEqual(table.parameter("filter"), "n2")
 
+    def test_escape_in_an_input_method_leaves_the_filter_alone(self) -> None:
+        page = self.open()
+        page.first_data_ms()
+        page.press("/")
+        page.wait_for("the filter has the focus", lambda: page.find(".event-filter input:focus"))
+        page.press("node 2 ")
+        page.command("Input.imeSetComposition", text="し", selectionStart=1, selectionEnd=1)
+        page.command("Input.dispatchKeyEvent", type="rawKeyDown", key="Escape", code="Escape")
+        self.assertEqual(page.run("return document.activeElement.value"), "node 2 し")
+        page.command("Input.insertText", text="し")
+        page.press(Keys.ESCAPE)
+        self.assertEqual(page.run("return document.activeElement.value"), "")
+
     def test_the_link_of_a_row_opens_it_among_equal_events_and_with_any_filter(self) -> None:
         table = self.open_table("&filter=fsync", second=250)
         first, second = next(pair for pair in pairwise(table.visible_rows[3:]) if pair[0].time == pair[1].time)

@@ -16,7 +16,8 @@ export function listenToKeys(/** @type {Page} */ page) {
     const isForRows = page.selection.hasEvents && key && !isTaken;
     if (isForRows) page.scene.table.scroller.selectByKey(event);
     if (target.matches("input, textarea, select")) {
-      if (key === "Escape") leaveFilter(target);
+      // During a composition, Esc belongs to the input method.
+      if (key === "Escape" && !event.isComposing) leaveFilter(target);
       return;
     }
     // The space bar presses the button that has the focus.
