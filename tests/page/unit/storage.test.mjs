@@ -151,6 +151,18 @@ test("one hot and one stopped shard of 1,024 are seen, named and hit", () => {
   assert.equal(itemAt([...stops, ...cells], 6_200, 200).shard, 700);
 });
 
+test("the newest cell ends with its data, so that no recovery follows a stop that lasts", () => {
+  const endsOf = (coveredMs) => {
+    const row = { shard: 0, counts: coveredMs.map(() => 9), no_writes: [], at_risk: [] };
+    const [{ cells }] = heatBands({ from: 0, step_ms: 5_000, covered_ms: coveredMs, shards: [row] }, 60).bands;
+    return cells.map((cell) => cell.to);
+  };
+  assert.deepEqual(endsOf([5_000, 3_000]), [5_000, 8_000]);
+  assert.deepEqual(endsOf([5_000, 3_000, 0]), [5_000, 8_000]);
+  // The daemon has started in the first step.
+  assert.deepEqual(endsOf([3_000, 1_000]), [5_000]);
+});
+
 test("the map counts the shards that stopped, each once", () => {
   const text = (times) => {
     const shards = HEAT.shards.map((row) => ({ ...row, ...times }));

@@ -46,15 +46,14 @@ export function heatBands(answer, most) {
 }
 
 function bandOf(answer, shards) {
+  // Stops end at the time of the answer. A cell that reached the end of its step would show a recovery after them.
+  const newestStep = answer.covered_ms.findLastIndex((coveredMs) => coveredMs > 0);
   const cells = answer.covered_ms.flatMap((coveredMs, step) => {
     if (coveredMs < LEAST_COVERED_MS) return [];
     const { shard, counts } = busiestOf(shards, step);
-    return {
-      from: startOf(answer, step),
-      to: startOf(answer, step + 1),
-      shard,
-      rate: rateOf(answer, counts[step], step),
-    };
+    const from = startOf(answer, step);
+    const lengthMs = step === newestStep ? coveredMs : answer.step_ms;
+    return { from, to: from + lengthMs, shard, rate: rateOf(answer, counts[step], step) };
   });
   const stopsOf = (field, stake) =>
     shards.flatMap((row) => row[field].map(([from, to]) => ({ from, to, shard: row.shard, stake })));
