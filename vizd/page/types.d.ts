@@ -2,6 +2,7 @@
 type Page = import("./page.js").Page;
 type Store = import("./data/store.js").Store;
 type NodeLabels = import("./data/node-labels.js").NodeLabels;
+type ShortNames = import("./text/names.js").ShortNames;
 type Model = ReturnType<typeof import("./data/model.js").modelAt>;
 type LeaderChanges = ReturnType<typeof import("./data/leader-changes.js").leaderChangesOf>;
 type Sizes = ReturnType<typeof import("./ui/layout.js").measure>;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import {
+  ShortNames,
   MOST_COLOURED,
   atBeginning,
   compareNatural,
@@ -81,3 +82,77 @@ test("the first six nodes have a colour each, and the next six the same colours"
 });
 
 test("with more than twelve nodes, none has a colour", () => assert.equal(nodeColour(0, 13), undefined));
+
+const nodesOf = (labels) => labels.map((label, index) => ({ id: index + 1, label }));
+
+/** All forms of the first label. */
+function formsOf(...labels) {
+  const nodes = nodesOf(labels);
+  const names = new ShortNames(nodes);
+  return Array.from({ length: names.lastStep + 1 }, (_, step) => names.at(nodes[0], step));
+}
+
+function fittedTo(room, labels) {
+  const nodes = nodesOf(labels);
+  const names = new ShortNames(nodes);
+  return nodes.map((node) => names.fitted(node, room, width));
+}
+
+test("a name loses the words that all nodes share, from its start and then from its end", () => {
+  assert.deepEqual(formsOf("norikv-prod-eu-3", "norikv-prod-eu-30"), ["norikv-prod-eu-3", "…prod-eu-3", "…eu-3", "…3"]);
+  assert.deepEqual(formsOf("fra1-kv-primary", "ams1-kv-primary"), ["fra1-kv-primary", "fra1-kv…", "fra1…"]);
+  assert.deepEqual(formsOf("kv.a_db", "kv.b_db"), ["kv.a_db", "…a_db", "…a…"]);
+});
+
+test("a name keeps a word that another node lacks, and at least one word", () => {
+  assert.deepEqual(formsOf("kv-east-1", "kv-east-2", "kv-west-1"), ["kv-east-1", "…east-1"]);
+  assert.deepEqual(formsOf("db-1", "db-1-1"), ["db-1", "…1"]);
+  assert.deepEqual(formsOf("db", "db-2"), ["db"]);
+});
+
+test("a node without a name does not keep the others from losing words", () => {
+  assert.deepEqual(formsOf("kv-1", "kv-2", "node 7"), ["kv-1", "…1"]);
+  assert.deepEqual(formsOf("node 7", "kv-1", "kv-2"), ["node 7", "node 7"]);
+  assert.deepEqual(formsOf("kv-1", "node 7"), ["kv-1"]);
+  assert.deepEqual(formsOf("node 7", "node 8"), ["node 7", "7"]);
+});
+
+test("a name that the daemon has cut gets no second ellipsis", () => {
+  const shared = ["payments-nor…v-cluster-1", "payments-nor…v-cluster-2"];
+  assert.deepEqual(formsOf(...shared), [shared[0], "…v-cluster-1", "…cluster-1", "…1"]);
+  assert.deepEqual(formsOf("kv-fra…ry-1", "kv-ams…ry-2"), ["kv-fra…ry-1", "fra…ry-1"]);
+});
+
+test("a name that runs from right to left stays isolated", () => {
+  assert.equal(formsOf("\u2068שרת-1\u2069", "\u2068שרת-2\u2069")[1], "\u2068…1\u2069");
+});
+
+test("a fitted name loses only as many words as necessary", () => {
+  const labels = ["norikv-prod-9", "norikv-prod-10"];
+  assert.deepEqual(fittedTo(13, labels), ["norikv-prod-9", "…prod-10"]);
+  assert.deepEqual(fittedTo(7, labels), ["…prod-9", "…10"]);
+});
+
+test("a name that is still too long is cut so that it matches no other, or else gets its number", () => {
+  assert.deepEqual(fittedTo(5, ["kv-north-1", "kv-north-2", "kv-south-1"]), ["no…-1", "no…-2", "so…-1"]);
+  assert.deepEqual(fittedTo(7, ["use1a-primary", "use1b-primary", "use1a-standby"]), ["us…ry#1", "use1b…y", "use…dby"]);
+});
+
+test("at each width, fitted names fit and differ", () => {
+  const zones = ["use1a", "use1b", "euw1a"];
+  const clusters = [
+    zones.flatMap((zone) => ["primary", "standby"].map((role) => `norikv-${zone}-${role}`)),
+    zones.flatMap((zone) => [1, 2, 11].map((number) => `${zone}-norikv-prod-${number}`)),
+    [...zones.map((zone) => `payments-${zone}…v-cluster`), "payments", "node 5"],
+  ];
+  for (const labels of clusters) {
+    for (let room = 2; room <= 24; room++) {
+      const fitted = fittedTo(room, labels);
+      assert.equal(new Set(fitted).size, labels.length, String(fitted));
+      assert.ok(
+        fitted.every((name) => width(name) <= room && name.split("…").length <= 2),
+        String(fitted),
+      );
+    }
+  }
+});

@@ -2,10 +2,12 @@
  * The page on a screen on the wall (`?wall`): the summary, the nodes and the bars of the shards, large enough to read
  * from afar. It always shows the present, or the end of a file.
  */
+import { Memo } from "../data/lists.js";
 import { lookWithFault, worstFirst } from "../data/model.js";
 import { barName, barStyles, barsOf } from "../data/shard-table.js";
 import { formatClock, formatDate, zoneName } from "../text/clocks.js";
 import { writesText } from "../text/counts.js";
+import { atBeginning } from "../text/names.js";
 import { formatCount } from "../text/numbers.js";
 import {
   add,
@@ -19,13 +21,17 @@ import {
   setTexts,
   showEach,
 } from "../ui/dom.js";
+import { measurer, shortNamesOf } from "../ui/fitted-names.js";
 import { headlineOf, silenceTexts } from "./headline.js";
 
 /** More nodes leave no room for the headline: only those with a problem are shown then. */
 const MAX_NODES = 6;
 const MAX_NAMED_SHARDS = 5;
-/** A second sentence with more characters gets smaller type. Its end, which is about writes, would be cut otherwise. */
+/** A second sentence with more characters gets smaller type, so that the title can stay large. */
 const LONG_REST = 70;
+/** The type of the headline shrinks in these steps. The least size is that of a page's text on a wall of 1920 px. */
+const SCALE_STEP_PERCENT = 5;
+const LEAST_SCALE_PERCENT = 20;
 const NOT_KNOWN = "not known";
 /** More tiles need several rows. Name and status then share a line, which needs wider tiles. */
 const MAX_IN_ONE_ROW = 5;
@@ -33,6 +39,8 @@ const COLUMNS_OF_SEVERAL_ROWS = 3;
 const WIDE_SPACE = "\u2003";
 
 export class Wall {
+  #headlineSize = new Memo();
+
   constructor(/** @type {Page} */ page) {
     this.page = page;
     const wall = byId("wall");
@@ -49,10 +57,27 @@ export class Wall {
   draw(/** @type {Model} */ model) {
     const headline = headlineOf(this.page);
     this.#drawHeadline(headline);
-    this.#drawNodes(model.nodes);
+    const tileNames = this.#drawNodes(model.nodes);
     this.#drawShardsNote(model.shards);
-    this.#drawBars(model);
+    const barNames = this.#drawBars(model);
     this.#drawFooter(headline.outage);
+    // These two come last, because they get the room that the other parts leave.
+    drawNames([...tileNames, ...barNames], model);
+    this.#fitHeadline(headline);
+  }
+
+  /** Give the headline the largest type with which nothing of it is cut. */
+  #fitHeadline({ at, first, rest, affectsUsers }) {
+    const { headline, sentences } = this;
+    const box = headline.getBoundingClientRect();
+    this.#headlineSize.get([at, first, rest, affectsUsers, this.page.isPast, box.width, box.height], () => {
+      for (let percent = 100; percent >= LEAST_SCALE_PERCENT; percent -= SCALE_STEP_PERCENT) {
+        headline.style.setProperty("--scale", percent / 100);
+        const text = sentences.getBoundingClientRect();
+        // A single word can be too wide.
+        if (text.height <= box.height && text.right <= box.right) break;
+      }
+    });
   }
 
   #drawHeadline({ symbol, at, first, rest, affectsUsers }) {
@@ -65,6 +90,7 @@ export class Wall {
     });
   }
 
+  /** Draw the tiles without their names, and return the cells for `drawNames`. */
   #drawNodes(nodes) {
     const { isStale } = this.page;
     const shown = nodesWithTiles(nodes);
@@ -73,9 +99,8 @@ export class Wall {
     this.tiles.style.setProperty("--columns", columns);
     setAttribute(this.tiles, "data-many", hasSeveralRows);
     showEach(this.tiles, shown, createTile, (tile, node) => {
-      const [name, status] = tile.children;
+      const status = tile.lastChild;
       const look = lookWithFault(node);
-      setText(name, node.title);
       if (isStale) {
         // From afar, nobody would notice that a status is old. The tile that counts the rest has no word.
         setPieces(status, look.word && NOT_KNOWN);
@@ -86,6 +111,7 @@ export class Wall {
       setPieces(status, hasProblem && ["glyph", look.glyph], look.word);
       setAttributes(tile, { "data-colour": look.colour ?? "", "data-down": Boolean(look.colour) && !look.sendsData });
     });
+    return shown.map((node, index) => ({ cell: this.tiles.children[index].firstChild, node }));
   }
 
   #drawShardsNote(shards) {
@@ -101,15 +127,17 @@ export class Wall {
     setPieces(this.shardsNote, ...pieces);
   }
 
+  /** Draw the bars without their names, and return the cells for `drawNames`. */
   #drawBars(/** @type {Model} */ model) {
     const bars = this.page.isStale ? [] : barsOf(model, MAX_NODES);
     showEach(this.bars, bars, createBar, (row, bar) => {
-      const [name, track, count] = row.children;
-      setText(name, bar.node?.title ?? barName(bar));
+      const [, track, count] = row.children;
       setStyles(track.firstChild, barStyles(bar.count, model.shards.length));
       setText(count, formatCount(bar.count));
       setAttribute(row, "data-bar", bar.key);
     });
+    const nodeOf = (bar) => bar.node ?? { title: barName(bar) };
+    return bars.map((bar, index) => ({ cell: this.bars.children[index].firstChild, node: nodeOf(bar) }));
   }
 
   #drawFooter(outage) {
@@ -118,6 +146,19 @@ export class Wall {
     const notes = [...silences, outage, summary?.also ?? ""].join(" ");
     setTexts(this.footer, notes, clusterAndTime(this.page));
   }
+}
+
+/** Show each `node` in its `cell`, shortened to the width of that cell. What is no node has only a `title`. */
+function drawNames(cells, /** @type {Model} */ model) {
+  const names = shortNamesOf(model);
+  // Read all widths first: each change would make the browser compute the layout again.
+  const texts = cells.map(({ cell, node }) => {
+    if (node.id === undefined) return node.title;
+    const measure = measurer(getComputedStyle(cell));
+    const { width } = cell.getBoundingClientRect();
+    return atBeginning(names.fitted(node, width, (text) => measure(atBeginning(text))));
+  });
+  cells.forEach(({ cell }, index) => setText(cell, texts[index]));
 }
 
 function createTile() {

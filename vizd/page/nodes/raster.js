@@ -4,6 +4,7 @@
  */
 import { clamp, sortedBy } from "../data/lists.js";
 import { lookOf, lookWithFault, severityOf, worstFirst } from "../data/model.js";
+import { formatCount } from "../text/numbers.js";
 import {
   DECORATION,
   add,
@@ -11,6 +12,7 @@ import {
   createSpan,
   element,
   onClick,
+  setHidden,
   setPieces,
   setSlider,
   setStyles,
@@ -67,6 +69,7 @@ export class Raster {
     this.root = byId("raster");
     this.labels = add(this.root, "div.raster-labels", undefined, DECORATION);
     this.callouts = add(this.root, "div.raster-callouts");
+    this.more = add(this.root, "span.callout");
     onClick(this.root, (event) => this.#openClicked(event));
     this.root.addEventListener("keydown", (event) => this.#openNeighbour(event));
   }
@@ -146,23 +149,32 @@ export class Raster {
     });
   }
 
-  /** Names at the right: of the worst node of each band that has a problem, as many as fit. */
+  /** Names at the right: of the worst node of each band that has a problem, as many as fit. The rest are counted. */
   #drawCallouts({ x, width, height, isPhone }, names) {
     const { groups, bandPx } = this.#bands;
     const candidates = groups.map((nodes, index) => ({ node: worstFirst(nodes)[0], y: index * bandPx - LABEL_RISE }));
     const withProblem = candidates.filter(({ node }) => severityOf(node));
     const room = isPhone ? 0 : Math.floor(height / LABEL_HEIGHT);
-    const worst = sortedBy(withProblem, ({ node }) => -severityOf(node)).slice(0, room);
+    const problemCount = this.#model.nodes.filter(severityOf).length;
+    const hasMore = room > 1 && problemCount > Math.min(room, withProblem.length);
+    const worst = sortedBy(withProblem, ({ node }) => -severityOf(node)).slice(0, hasMore ? room - 1 : room);
     const shown = sortedBy(worst, ({ y }) => y);
-    moveApart(shown, "y", -LABEL_RISE, height + LABEL_RISE - LABEL_HEIGHT, LABEL_HEIGHT);
+    // It starts at the last name, and `moveApart` puts it below that.
+    const more = { y: shown.at(-1)?.y };
+    moveApart(hasMore ? [...shown, more] : shown, "y", -LABEL_RISE, height + LABEL_RISE - LABEL_HEIGHT, LABEL_HEIGHT);
+    const left = x + width + CALLOUT_GAP;
     const createCallout = (current) => {
       const button = element("button.callout", undefined, { tabindex: -1 });
       return onClick(button, () => this.page.toggleNode(current().node.id));
     };
     showEach(this.callouts, shown, createCallout, (callout, { node, y }) => {
       setPieces(callout, "– ", ["text", names.get(node.id)], ` ${problemWord(node)}`);
-      setStyles(callout, { top: y, left: x + width + CALLOUT_GAP });
+      setStyles(callout, { top: y, left });
     });
+    setHidden(this.more, !hasMore);
+    if (!hasMore) return;
+    setText(this.more, `and ${formatCount(problemCount - shown.length)} more`);
+    setStyles(this.more, { top: more.y, left });
   }
 
   /** For a screen reader, the raster is a slider that selects a node. */
@@ -174,8 +186,8 @@ export class Raster {
   }
 
   #openClicked(event) {
-    // A name at the right is a button with its own listener.
-    if (!this.#bands || event.target.closest("button")) return;
+    // A name at the right is a button with its own listener, and their count belongs to no band.
+    if (!this.#bands || event.target.closest(".callout")) return;
     const { groups, bandPx } = this.#bands;
     const y = event.clientY - this.root.getBoundingClientRect().top;
     const [node] = groups[Math.floor(y / bandPx)] ?? [];

@@ -5,7 +5,6 @@
 import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, tableRows } from "../data/shard-table.js";
-import { shortLabel } from "../text/names.js";
 import { UNKNOWN, formatCount, formatMs, formatPercent, isKnown } from "../text/numbers.js";
 import {
   add,
@@ -18,11 +17,12 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { fittedNames } from "../ui/fitted-names.js";
+import { shortNamesOf } from "../ui/fitted-names.js";
 import { TABLE_ROW } from "../ui/layout.js";
 import { revealRest, revealStart } from "../ui/scrolling.js";
 import { shardLabel, shardState, shardsOf } from "./label.js";
 import { Measurements } from "./measurements.js";
+import { NameCells, barTitle } from "./name-cells.js";
 
 const MAX_BARS = 6;
 /** The user finds further shards by sorting, with a bar, or by their number. */
@@ -65,6 +65,7 @@ export class ShardTable {
       const button = element("button", TITLES[column] ?? column, { "data-sort": column });
       add(this.headings, "th", [onClick(button, () => this.#sortBy(column))], { scope: "col" });
     }
+    this.nameCells = new NameCells(page, this.headings);
     this.body = add(table, "tbody");
     const input = element("input", undefined, { inputmode: "numeric", size: 5, id: "find-shard" });
     input.addEventListener("input", () => this.#find(input.value.replace(/\D/g, "")));
@@ -97,9 +98,10 @@ export class ShardTable {
     const { page } = this;
     this.measurements.requestIfDue();
     const { selection, pointedStep, nodeLabels, sizes, store } = page;
+    const names = shortNamesOf(model);
     // `changes` is a new object whenever the shards have changed.
-    const inputs = [changes, nodeLabels.nodes, this.#view, sizes.isPhone];
-    this.#barsMemo.get([...inputs, sizes.x, sizes.hasReadouts], () => this.#drawBars(model, changes));
+    const inputs = [changes, nodeLabels.nodes, names, this.#view, sizes.isPhone];
+    this.#barsMemo.get([...inputs, sizes.x, sizes.hasReadouts], () => this.#drawBars(model, changes, names));
     // The first frame with data has only the bars, so that it appears sooner. It requests another one for the rows.
     if (!this.#hasBars) {
       this.#hasBars = model.nodes.length > 0;
@@ -111,7 +113,8 @@ export class ShardTable {
     // The nodes of the model are new objects in each frame, so a text of their states is compared.
     const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.side}/${node.fault?.word}`).join();
     const rowInputs = [count, nodeStates, this.measurements.byShard, selection.shard, pointedStep, store.fsyncLimitMs];
-    this.#rowsMemo.get([...inputs, ...rowInputs], () => this.#drawRows(model, changes, count));
+    const { widths } = this.nameCells;
+    this.#rowsMemo.get([...inputs, ...rowInputs, widths], () => this.#drawRows(model, changes, names, count));
   }
 
   /** Return the height that it needs for `LEAST_ROWS_IN_VIEW`, with the bars above them and the note below. */
@@ -131,7 +134,7 @@ export class ShardTable {
     return clamp(inView, MIN_ROWS, MAX_ROWS);
   }
 
-  #drawRows(model, changes, count) {
+  #drawRows(model, changes, names, count) {
     const { page } = this;
     const { column, isReversed } = this.#view;
     COLUMNS.forEach((name, index) => {
@@ -147,7 +150,7 @@ export class ShardTable {
     const create = (currentRow) => onClick(createRow(), () => page.toggleShard(currentRow().id));
     showEach(this.body, shown, create, (tableRow, row) => {
       setAttribute(tableRow, "data-pointed", pointed.has(row.id));
-      this.#fillRow(tableRow, row, model, changes);
+      this.#fillRow(tableRow, row, model, changes, names);
     });
     const hidden = rows.length - shown.length;
     if (!rows.length) setText(this.note, "No shard matches.");
@@ -155,7 +158,7 @@ export class ShardTable {
     else setText(this.note, spansText);
   }
 
-  #drawBars(model, { ledBefore }) {
+  #drawBars(model, { ledBefore }, names) {
     const bars = barsOf(model, MAX_BARS);
     // A filter by a bar that has disappeared could not be switched off.
     if (!bars.some((bar) => bar.key === this.#view.bar)) this.#view.bar = undefined;
@@ -164,7 +167,7 @@ export class ShardTable {
     showEach(this.bars, bars, create, (button, bar) => {
       const { key, count, node } = bar;
       const [name, track, number] = button.children;
-      const title = node ? fittedNames(this.page).get(node.id) : barName(bar);
+      const title = node ? barTitle(this.page, node, names) : barName(bar);
       const note = hasReadouts && !isPhone ? barNote(bar, ledBefore) : "";
       setText(name, title);
       setStyles(track.firstChild, barStyles(count, model.shards.length));
@@ -178,8 +181,8 @@ export class ShardTable {
     this.#changeView({ bar });
   }
 
-  #fillRow(tableRow, row, model, { withNewLeader }) {
-    const { selection, sizes, store } = this.page;
+  #fillRow(tableRow, row, model, { withNewLeader }, names) {
+    const { selection, store } = this.page;
     const [number, writes, leader, replicas, elections, fsync, stalls, heat, load] = tableRow.children;
     const label = shardLabel(row, model);
     const hasNewLeader = withNewLeader.has(row.id);
@@ -191,15 +194,14 @@ export class ShardTable {
       "aria-label": label,
       "aria-pressed": selection.shard === row.id,
     });
-    const leaderStyle = hasNewLeader ? "b" : "";
     const fsyncStyle = row.fsync > store.fsyncLimitMs ? "amber" : "";
     const heatText = typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN;
     setPieces(writes, ...writesPieces(row, model));
-    setPieces(leader, [leaderStyle, leaderName(row, model)]);
-    setPieces(replicas, ...replicaPieces(row, model, sizes));
+    this.nameCells.drawLeader(leader, row, model, names, { isBold: hasNewLeader });
+    this.nameCells.drawReplicas(replicas, row, model, names);
     setText(elections, formatCount(row.elections));
     setPieces(fsync, [fsyncStyle, formatMs(row.fsync)]);
-    setPieces(stalls, ...stallPieces(row, model));
+    this.nameCells.drawStalls(stalls, row, model, names);
     setText(heat, heatText);
     setText(load, row.load?.map(loadText).join(" + ") ?? UNKNOWN);
   }
@@ -233,27 +235,6 @@ function loadText(perSecond) {
   if (!isKnown(perSecond) || perSecond >= 1) return formatCount(perSecond);
   const rounded = Number(perSecond.toFixed(2));
   return String(rounded);
-}
-
-function leaderName({ leader }, { name }) {
-  if (leader === null) return "none";
-  return leader === undefined ? "?" : name(leader);
-}
-
-function replicaPieces({ replicas }, { nodes }, { isPhone }) {
-  const pieces = [];
-  for (const node of nodes.filter(({ id }) => replicas.includes(id))) {
-    if (pieces.length) pieces.push(", ");
-    const style = node.look.sendsData ? "" : "away";
-    pieces.push([style, isPhone ? shortLabel(node.label) : node.label]);
-  }
-  return pieces;
-}
-
-function stallPieces({ stalls, stalled }, { name }) {
-  if (!stalls) return [formatCount(stalls)];
-  const where = stalled.length > 1 ? `${stalled.length} nodes` : name(stalled[0]);
-  return [["amber", formatCount(stalls)], ` on ${where}`];
 }
 
 function writesPieces(shard, { byNode }) {

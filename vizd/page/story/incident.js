@@ -9,9 +9,10 @@ import { DAY_MS } from "../text/numbers.js";
 import { add, element, part, setAttribute, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
 import { manualAddress, manualLink } from "../ui/manual.js";
 import { drawIncidentRows } from "./incident-list.js";
-import { MAX_NODES, drawReachability } from "./reachability-grid.js";
+import { MAX_NODES, ReachabilityGrid } from "./reachability-grid.js";
 import { paintSpark } from "./spark.js";
 import { Steps } from "./steps.js";
+import { unnamedNodesByState } from "./unnamed-nodes.js";
 
 const MAX_EARLIER = 5;
 /** A narrower story has no room for a time zone, or for the clock times of the steps. */
@@ -37,10 +38,12 @@ export class IncidentStory {
     this.lanes.addEventListener("click", () => page.toggleNode(page.incident.nodes[0]));
     this.effects = part(this.root, "");
     this.effectList = add(this.effects.body, "ul.effects");
+    this.notUp = part(this.root, "");
+    this.notUpList = add(this.notUp.body, "ul.not-up");
     this.happened = part(this.root, "What happened");
     this.steps = new Steps(page, this.happened.body);
     this.others = add(this.happened.body, "ul.incidents");
-    this.reachability = part(this.root, "Who can’t reach whom", "✕ no answer");
+    this.reachability = new ReachabilityGrid(page, this.root);
     this.changes = part(this.root, "What changed");
     this.earlier = part(this.root, "Earlier", "last 60 min");
     this.earlierList = add(this.earlier.body, "ul.incidents");
@@ -61,6 +64,7 @@ export class IncidentStory {
     drawIncidentRows(this.others, others, page);
     this.#drawReachability(then, model);
     this.#drawEffects(then, model);
+    this.#drawNodesNotUp(incident, model);
     this.#drawAdvice(incident, model);
     this.#drawChanges(incident, end);
     const earlier = page.store.incidents.hourBefore(incident.from_ms - 1).filter((other) => !lasts(other));
@@ -99,14 +103,15 @@ export class IncidentStory {
     const sides = reachability?.sides ?? [];
     const hasGrid = sides.length > 0 && then?.sides.length > 0 && sides.flat().length <= MAX_NODES;
     setHidden(this.reachability.root, !hasGrid);
-    if (hasGrid) drawReachability(this.reachability.body, reachability, model);
+    if (hasGrid) this.reachability.draw(reachability, model);
   }
 
   /** What it affects at the shown time. */
   #drawEffects(then, model) {
     const effects = then?.effects ?? [];
     setHidden(this.effects.root, !effects.length);
-    setText(this.effects.heading, effectsTitle(this.page));
+    const clock = shownClock(this.page);
+    setText(this.effects.heading, clock ? `What it affected at ${clock}` : "What it affects now");
     const stakes = new Map(model.shards.map((shard) => [shard.id, stakeOf(shard)]));
     const createRow = () => element("li", [element("span"), element("span"), element("p.text")]);
     showEach(this.effectList, effects, createRow, (row, { text, shards = [], nodes = [] }) => {
@@ -123,6 +128,19 @@ export class IncidentStory {
         setPieces(sentence, ["text", text]);
         setText(shardsOfSide, "");
       }
+    });
+  }
+
+  /** The nodes that are not up at the shown time, if they are too many for the daemon's sentences. */
+  #drawNodesNotUp(incident, model) {
+    const states = this.page.lacksVerdicts ? [] : unnamedNodesByState(incident, model);
+    setHidden(this.notUp.root, !states.length);
+    const clock = shownClock(this.page);
+    setText(this.notUp.heading, clock ? `Nodes that were not up at ${clock}` : "Nodes that are not up");
+    const createRow = () => element("li");
+    showEach(this.notUpList, states, createRow, (row, { state, labels, more, isAmber }) => {
+      const names = labels.flatMap((label, index) => [index ? ", " : " ", ["text.unbroken", label]]);
+      setPieces(row, [isAmber ? "amber" : "text", `${state}:`], ...names, more);
     });
   }
 
@@ -187,9 +205,10 @@ function glyphOf(stakes) {
   return stakes.includes("risk") ? "risk" : "affected";
 }
 
-function effectsTitle(/** @type {Page} */ page) {
+/** The time that the verdicts describe; an empty string if that is the present. */
+function shownClock(/** @type {Page} */ page) {
   const { time, isStale } = page;
-  if (time.isLive && !isStale && !time.file) return "What it affects now";
+  if (time.isLive && !isStale && !time.file) return "";
   const at = time.isLive && isStale ? page.knownUntil() : time.at;
-  return `What it affected at ${formatClock(at)}`;
+  return formatClock(at);
 }

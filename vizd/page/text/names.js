@@ -4,6 +4,7 @@
  * A name is any string that a node sends. It can be empty or contain markup or control characters, and two nodes can
  * have the same name. The results are plain text, and must not be set as HTML.
  */
+import { sortedBy } from "../data/lists.js";
 
 /** Each of the six colours is used at most twice. With more nodes, a colour would say too little. */
 export const MOST_COLOURED = 12;
@@ -76,6 +77,135 @@ export function cutDistinct(texts, width, measure) {
     if (firstDifference < 0) return cut[index];
     return cutMiddle(`…${characters.slice(firstDifference).join("")}`, width, measure);
   });
+}
+
+/** A word with the separators after it, and with those before it. The daemon's own ellipsis separates, too. */
+const WORD_FROM_START = /[^-_.:…]+[-_.:…]*/gu;
+const WORD_FROM_END = /[-_.:…]*[^-_.:…]+/gu;
+/** The daemon puts these invisible characters around a label that runs from right to left. */
+const ISOLATE = "\u2068";
+const END_ISOLATE = "\u2069";
+const ISOLATES = /[\u2068\u2069]/g;
+
+/**
+ * Shorter forms of the labels of a cluster. With each step, they lose a further word that all of them share: from the
+ * start, and then from the end. So `kv-fra1-db` becomes `…fra1-db` and `…fra1…`, and no two nodes get the same form.
+ *
+ * A label such as `node 2` is no name, and shares no words. It becomes `2` if all nodes have such labels.
+ */
+export class ShortNames {
+  /** By node. */
+  #labels;
+  #names;
+  /** For each step, how many characters a name loses at its `start` and at its `end`. */
+  #steps;
+
+  /** @param {{id: number, label: string}[]} nodes */
+  constructor(nodes) {
+    const named = nodes.filter(({ label }) => shortLabel(label) === label);
+    this.#labels = new Map(nodes.map(({ id, label }) => [id, label]));
+    this.#names = new Map(named.map(({ id, label }) => [id, label.replace(ISOLATES, "")]));
+    this.#steps = stepsOf([...this.#names.values()]);
+    /** The step with the shortest forms. Step 0 has the labels themselves. */
+    this.lastStep = named.length ? this.#steps.length - 1 : 1;
+  }
+
+  /** The form of a node's label at `step`. `label` is returned for a node that is not one of the cluster. */
+  at({ id, label }, step) {
+    if (step === 0 || !this.#labels.has(id)) return label;
+    if (!this.#names.size) return shortLabel(label);
+    if (!this.#names.has(id)) return label;
+    const { start, end } = this.#steps[step];
+    const rest = this.#rest(id, step);
+    // The daemon has cut this name already, and its ellipsis stays the only one.
+    const mark = rest.includes("…") ? "" : "…";
+    return isolatedLike(label, `${start ? mark : ""}${rest}${end ? mark : ""}`);
+  }
+
+  /** The first step for which `fits` is true; undefined if there is none. */
+  firstStep(/** @type {(step: number) => boolean} */ fits) {
+    for (let step = 0; step <= this.lastStep; step++) {
+      if (fits(step)) return step;
+    }
+    return undefined;
+  }
+
+  /**
+   * The longest form of a node's label that is at most `width` wide. If no form is, the label is also cut within its
+   * own words, so that it still matches no other node. If that is impossible, it ends with the number of its node.
+   * @param {{id: number, label: string}} node
+   * @param {number} width in the unit of `measure`
+   * @param {(text: string) => number} measure
+   */
+  fitted(node, width, measure) {
+    const step = this.firstStep((each) => measure(this.at(node, each)) <= width);
+    if (step !== undefined) return this.at(node, step);
+    if (!this.#names.has(node.id)) return shortLabel(node.label);
+
+    const own = this.#rest(node.id, this.lastStep);
+    const others = [...this.#names.keys()].filter((id) => id !== node.id).map((id) => this.#rest(id, this.lastStep));
+    const cut = cutUnlike(own, others, width, measure);
+    if (cut !== undefined) return isolatedLike(node.label, cut);
+    const number = `#${node.id}`;
+    const start = cutUnlike(own, [], width - measure(number), measure) ?? "";
+    return isolatedLike(node.label, start + number);
+  }
+
+  /** What is left of a name at `step`, without marks. */
+  #rest(id, step) {
+    const name = this.#names.get(id);
+    const { start, end } = this.#steps[step];
+    return name.slice(start, name.length - end);
+  }
+}
+
+const isolatedLike = (label, text) => (label.startsWith(ISOLATE) ? `${ISOLATE}${text}${END_ISOLATE}` : text);
+
+/** The steps of `ShortNames`. */
+function stepsOf(names) {
+  const first = sharedWords(names.map((name) => name.match(WORD_FROM_START) ?? []));
+  const start = first.join("").length;
+  const last = sharedWords(names.map((name) => (name.slice(start).match(WORD_FROM_END) ?? []).toReversed()));
+  const lengthsOf = (words) =>
+    words.flatMap((_, index) => {
+      // The words up to an ellipsis of the daemon are lost at once. Otherwise the name would have two.
+      const hasEllipsisLater = words.slice(index + 1).some((word) => word.includes("…"));
+      return hasEllipsisLater ? [] : words.slice(0, index + 1).join("").length;
+    });
+  return [
+    { start: 0, end: 0 },
+    ...lengthsOf(first).map((length) => ({ start: length, end: 0 })),
+    ...lengthsOf(last).map((length) => ({ start, end: length })),
+  ];
+}
+
+/** The words with which all `lists` begin, if there are several lists. Each keeps at least one word. */
+function sharedWords(lists) {
+  if (lists.length < 2) return [];
+  const [words] = lists;
+  const isShared = (word, index) => lists.every((list) => list[index] === word && index < list.length - 1);
+  const count = words.findIndex((word, index) => !isShared(word, index));
+  return words.slice(0, count);
+}
+
+/**
+ * Shorten `text` to `width` with one ellipsis, so that none of `others` has the same start and end. The cut is as near
+ * to the middle as that allows. Returns undefined if there is no such cut.
+ */
+function cutUnlike(text, others, width, measure) {
+  const characters = [...text];
+  const mostKept = Math.min(characters.length, [...cutMiddle(text, width, measure)].length) - 1;
+  for (let kept = mostKept; kept > 0; kept--) {
+    const headLengths = Array.from({ length: kept + 1 }, (_, length) => length);
+    for (const headLength of sortedBy(headLengths, (length) => Math.abs(2 * length - kept))) {
+      const head = characters.slice(0, headLength).join("");
+      const tail = characters.slice(characters.length - kept + headLength).join("");
+      const isAlike = others.some((other) => other.startsWith(head) && other.endsWith(tail));
+      const cut = `${head}…${tail}`;
+      if (!isAlike && !(head + tail).includes("…") && measure(cut) <= width) return cut;
+    }
+  }
+  return undefined;
 }
 
 /**

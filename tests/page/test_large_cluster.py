@@ -1,0 +1,142 @@
+"""The page and the wall with the long names and the many nodes of a cluster in production.
+
+The incident files in ``long_names/`` are of simulated nodes:
+
+- ``partition_eu``: four of ``norikv-prod-eu-0`` to ``-8`` are cut off.
+- ``outage_six``: two of ``norikv-prod-eu-0`` to ``-5`` have died.
+- ``zones``: two of six nodes such as ``kv-east-1`` and ``kv-west-1`` are cut off.
+"""
+
+import atexit
+import functools
+import json
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from selenium.webdriver import Keys
+
+from tests.support.events.decoded import event_json
+from tests.support.page.axe import violations
+from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.processes.vizctl import RunningCommand
+
+_TEXTS = "return [...document.querySelectorAll(arguments[0])].map(each => each.textContent)"
+_CUT = """return [...document.querySelectorAll(arguments[0])]
+    .filter(each => each.scrollWidth > each.clientWidth).map(each => each.textContent)"""
+_HEADLINE = """const headline = document.querySelector('#wall h1');
+    const [box, text] = [headline, headline.lastChild].map(each => each.getBoundingClientRect());
+    const rest = headline.querySelector('.rest');
+    const isWhole = text.top >= box.top && text.bottom <= box.bottom && rest.scrollHeight <= rest.clientHeight + 9;
+    return isWhole && parseFloat(getComputedStyle(headline).fontSize)"""
+"""Returns the size of the type on the wall, or false if the headline is cut."""
+_HIDDEN_CROSSES = """const { right } = document.querySelector('#story').getBoundingClientRect();
+    return [...document.querySelectorAll('.reachability .failed')]
+        .filter(each => each.getBoundingClientRect().right > right).length"""
+HINT = ".part:has(.reachability) .explained:not([hidden])"
+LEADERS = ".scroller td:nth-child(3)"
+REPLICAS = ".scroller td:nth-child(4)"
+
+
+@functools.cache
+def _port_of(name: str) -> int:
+    """Serve an incident file until the process ends."""
+    file = Path(__file__).with_name("long_names") / f"{name}.viz"
+    command = RunningCommand("--json", "open", "--no-browser", str(file))
+    atexit.register(command.kill)
+    return urlsplit(json.loads(command.stdout.readline())["url"]).port
+
+
+class LongNamesTests(PageTestCase):
+    def setUp(self) -> None:
+        self._pages = []
+
+    def open_file(self, name: str, path: str, selector: str, width: int, height: int) -> Any:
+        """Return the page of a file when an element has text."""
+        page = self.open(path, _port_of(name), width=width, height=height)
+        page.wait_for(f"{selector} is shown", lambda: page.text(selector))
+        return page
+
+    def test_the_grid_of_a_partition_shortens_its_columns_before_its_rows(self) -> None:
+        page = self.open_file("partition_eu", "/", ".reachability", 1920, 1200)
+        self.assertEqual(
+            [page.text(f".reachability [scope={each}]") for each in ("col", "row")], ["to …0", "norikv-prod-eu-0"]
+        )
+        self.assertEqual((len(page.find(".reachability .failed")), page.run(_HIDDEN_CROSSES)), (40, 0))
+        self.assertEqual(page.text(HINT), "")
+        page.resize(390, 844)
+        page.wait_for("the rows are shorter", lambda: page.text(".reachability [scope=row]").startswith("…"))
+        self.assertEqual((page.run(_HIDDEN_CROSSES), page.run("return document.documentElement.scrollWidth")), (0, 390))
+        self.assertEqual(page.find(".reachability [scope=row]")[0].get_attribute("title"), "norikv-prod-eu-0")
+
+    def test_a_grid_that_is_still_too_wide_says_so_and_scrolls_by_keys(self) -> None:
+        page = self.open_file("zones", "/", ".reachability", 1024, 800)
+        self.assertIn("Scroll sideways", page.text(HINT))
+        self.assertGreater(page.run(_HIDDEN_CROSSES), 0)
+        self.assertEqual(violations(page), [])
+        page.run("document.querySelector('[data-sideways]').focus()")
+        page.wait_for("its last column is in view", lambda: page.press(Keys.RIGHT) or not page.run(_HIDDEN_CROSSES))
+
+    def test_the_table_of_shards_follows_the_width_of_the_window(self) -> None:
+        page = self.open_file("partition_eu", "/?view=table", LEADERS, 1920, 1080)
+        for width, is_whole in ((1366, False), (390, False), (1920, True)):
+            page.resize(width, 800)
+
+            def is_fitted(is_whole: bool = is_whole) -> bool:
+                texts = page.run(_TEXTS, f"{LEADERS}, {REPLICAS}")
+                are_whole = {text.startswith("norikv") for text in texts}
+                return are_whole == {is_whole} and not page.run(_CUT, f"{LEADERS}, {REPLICAS}")
+
+            page.wait_for(f"all names fit at {width} px", is_fitted)
+            self.assertRegex(page.text(LEADERS), r"eu-1$")
+
+    def test_replicas_lose_only_the_words_that_all_nodes_share(self) -> None:
+        page = self.open_file("zones", "/?view=table", REPLICAS, 390, 800)
+        replicas = {name for text in page.run(_TEXTS, REPLICAS) for name in text.split(", ")}
+        self.assertEqual(replicas, {f"…{zone}-{number}" for zone in ("east", "north", "west") for number in (1, 2)})
+
+    def test_the_wall_shortens_only_the_names_that_do_not_fit_and_does_not_write_them_again(self) -> None:
+        page = self.open_file("outage_six", "/?wall", "#wall [data-bar=no]", 1920, 1080)
+        page.wait_for("the deaths are shown", lambda: len(page.find("#wall .tiles [data-down]")) == 2)
+        whole = [f"norikv-prod-eu-{number}" for number in range(6)]
+        short = [f"…prod-eu-{number}" for number in range(6)]
+        self.assertEqual(page.run(_TEXTS, "#wall .tiles b"), [whole[0], *short[1:3], *whole[3:]])
+        self.assertEqual(page.run(_TEXTS, "#wall .bars .name"), ["No writes", *short])
+        self.assertEqual(page.run(_CUT, "#wall .tiles b, #wall .bars .name"), [])
+        page.run(
+            "getSelection().setBaseAndExtent(...[0, 6].flatMap(at => [arguments[0].firstChild, at]))",
+            page.find("#wall .tiles b")[1],
+        )
+        page.resize(1920, 1000)
+        page.wait_for("the wall is drawn again", lambda: 0 < page.run(_HEADLINE) < 104)
+        self.assertEqual(page.run("return getSelection().toString()"), "…prod-")
+
+    def test_the_headline_of_the_wall_shrinks_until_it_is_whole_and_grows_back(self) -> None:
+        page = self.open_file("partition_eu", "/?wall", "#wall h1 .rest", 1920, 1080)
+        page.wait_for("it is smaller", lambda: 52 < page.run(_HEADLINE) < 104)
+        page.resize(1920, 1800)
+        page.wait_for("it has its full size", lambda: page.run(_HEADLINE) == 104)
+
+
+class ManyNodesTests(PageTestCase):
+    def test_the_story_names_all_dead_nodes_and_the_raster_counts_those_without_room(self) -> None:
+        nodes = {number: self.connect(number, f"norikv-prod-{number}") for number in range(1, 31)}
+        for number, node in nodes.items():
+            self.tell(node, alive(number))
+        self.tell(nodes[1], elected(0, 1))
+        dead = range(3, 31, 3)
+        for number in dead:
+            nodes[number].close(0)
+        self.tell(nodes[1], *(event_json("Swim.Confirm", node=number) for number in dead))
+        page = self.open(width=1366, height=768)
+        names = ", ".join(f"norikv-prod-{number}" for number in dead)
+        page.wait_for("all are named", lambda: page.text(".not-up") == f"10 dead: {names}")
+        self.assertEqual(page.text(".part:has(.not-up) h2"), "Nodes that are not up")
+        named = page.find("#raster button.callout")
+        self.assertEqual(page.text("#raster span.callout"), f"and {len(dead) - len(named)} more")
+        self.assertGreaterEqual(page.box("#raster span.callout")["top"], named[-1].rect["y"] + named[-1].rect["height"])
+
+        for number in dead[:2]:
+            self.tell(self.connect(number, f"norikv-prod-{number}"), alive(number))
+            self.tell(nodes[1], alive(number))
+        page.wait_for("the sentences can name the other eight", lambda: not page.text(".not-up"))
