@@ -76,6 +76,7 @@ class LongNamesTests(PageTestCase):
         self.assertEqual(violations(page), [])
         page.run("document.querySelector('[data-sideways]').focus()")
         page.wait_for("its last column is in view", lambda: page.press(Keys.RIGHT) or not page.run(_HIDDEN_CROSSES))
+        self.assertEqual(page.box(".reachability [scope=row]")["left"], page.box("[data-sideways]")["left"])
 
     def test_the_table_of_shards_follows_the_width_of_the_window(self) -> None:
         page = self.open_file("partition_eu", "/?view=table", LEADERS, 1920, 1080)
@@ -119,6 +120,18 @@ class LongNamesTests(PageTestCase):
 
 
 class ManyNodesTests(PageTestCase):
+    def test_a_node_without_a_name_differs_from_shortened_names_in_the_grid_of_a_partition(self) -> None:
+        names = {1: "norikv-prod-eu-1", 2: "norikv-prod-eu-3", 3: "node-3", 4: "norikv-prod-eu-4"}
+        nodes = {number: self.connect(number, name) for number, name in names.items()}
+        for number, node in nodes.items():
+            self.tell(node, alive(number))
+        for number, node in nodes.items():
+            others = (3, 4) if number <= 2 else (1, 2)
+            self.tell(node, *(event_json("Swim.Confirm", node=other) for other in others))
+        page = self.open(width=1100, height=800)
+        columns = {"to …1", "to …3", "to node 3", "to …4"}
+        page.wait_for("all differ", lambda: set(page.run(_TEXTS, ".reachability [scope=col]")) == columns)
+
     def test_the_story_names_all_dead_nodes_and_the_raster_counts_those_without_room(self) -> None:
         nodes = {number: self.connect(number, f"norikv-prod-{number}") for number in range(1, 31)}
         for number, node in nodes.items():

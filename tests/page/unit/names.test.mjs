@@ -83,7 +83,13 @@ test("the first six nodes have a colour each, and the next six the same colours"
 
 test("with more than twelve nodes, none has a colour", () => assert.equal(nodeColour(0, 13), undefined));
 
-const nodesOf = (labels) => labels.map((label, index) => ({ id: index + 1, label }));
+/** Each item is a label, or a pair of a label and the name from which the daemon has made it. */
+function nodesOf(items) {
+  return items.map((item, index) => {
+    const [label, name = label] = [item].flat();
+    return { id: index + 1, label, name };
+  });
+}
 
 /** All forms of the first label. */
 function formsOf(...labels) {
@@ -119,8 +125,19 @@ test("a node without a name does not keep the others from losing words", () => {
 
 test("a name that the daemon has cut gets no second ellipsis", () => {
   const shared = ["payments-nor…v-cluster-1", "payments-nor…v-cluster-2"];
-  assert.deepEqual(formsOf(...shared), [shared[0], "…v-cluster-1", "…cluster-1", "…1"]);
+  assert.deepEqual(formsOf(...shared), [shared[0], "nor…v-cluster-1", "…cluster-1", "…1"]);
   assert.deepEqual(formsOf("kv-fra…ry-1", "kv-ams…ry-2"), ["kv-fra…ry-1", "fra…ry-1"]);
+});
+
+test("names share the words that the daemon has cut at different places", () => {
+  const nine = ["norikv-produ…u-central-9", "norikv-production-eu-central-9.norikv.svc"];
+  const ten = ["norikv-produ…-central-10#2", "norikv-production-eu-central-10"];
+  assert.deepEqual(formsOf(nine, ten), [nine[0], nine[0], "…eu-central-9", "…central-9", "…9"]);
+  assert.equal(formsOf(ten, nine).at(-1), "…10#2");
+});
+
+test("a node without a name never looks like the end of a name", () => {
+  assert.deepEqual(fittedTo(3, ["kv-2", "kv-3", "node 2"]), ["…2", "…3", "n2"]);
 });
 
 test("a name that runs from right to left stays isolated", () => {

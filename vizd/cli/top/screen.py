@@ -52,7 +52,7 @@ class View(NamedTuple):
 
 
 class Screen(NamedTuple):
-    """What ``draw`` has made.
+    """The lines of the screen, or of its part below the top lines.
 
     :ivar max_scroll: the ``View.scroll`` with which the last node comes into view; 0 if all nodes fit.
     """

@@ -48,12 +48,17 @@ export class NameCells {
     const nodes = model.nodes.filter(({ id }) => replicas.includes(id));
     const textsAt = (step) => {
       const texts = nodes.map((node) => names.at(node, step));
-      return this.page.sizes.isPhone ? texts.map(shortLabel) : texts;
+      // Beside shortened names, `2` would look like `…2`.
+      return this.page.sizes.isPhone && step === 0 ? texts.map(shortLabel) : texts;
     };
     const room = this.widths.replicas - (nodes.length - 1) * plainWidth(SEPARATOR);
     const step = names.firstStep((each) => sum(textsAt(each).map(plainWidth)) <= room) ?? names.lastStep;
-    const pieces = textsAt(step).flatMap((text, index) => {
-      // The styles would give a name that has an ellipsis a second one, so it is shown whole or not at all.
+    const texts = textsAt(step);
+    // The styles must not give a name a second ellipsis. The first name is always shown, so it drops its own.
+    const isFirstCut = texts.length > 0 && plainWidth(texts[0]) > this.widths.replicas;
+    if (isFirstCut) texts[0] = texts[0].replace(/^…/, "");
+    const pieces = texts.flatMap((text, index) => {
+      // A further one is shown whole or not at all.
       const isUnbroken = index > 0 && text.includes("…");
       const classes = [!nodes[index].look.sendsData && "away", isUnbroken && "unbroken"];
       return [index > 0 && SEPARATOR, [classes.filter(Boolean).join("."), text]];

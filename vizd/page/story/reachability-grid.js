@@ -4,7 +4,7 @@
  */
 import { Memo } from "../data/lists.js";
 import { SIDE_NAMES } from "../data/partition.js";
-import { atBeginning } from "../text/names.js";
+import { atBeginning, shortLabel } from "../text/names.js";
 import { add, element, part, setAttribute, setAttributes, setHidden, setText } from "../ui/dom.js";
 import { setWholeText, shortNamesOf } from "../ui/fitted-names.js";
 
@@ -13,6 +13,8 @@ export const MAX_NODES = 12;
 const TITLE = "Who can’t reach whom";
 /** The story has at least so many pixels of padding at its right. A table that reaches into it is still in view. */
 const STORY_PADDING = 16;
+/** While the table scrolls, the names of its rows stay in view if they take at most this share of the width. */
+const MOST_KEPT_SHARE = 2 / 3;
 
 export class ReachabilityGrid {
   #drawn = new Memo();
@@ -47,13 +49,18 @@ export class ReachabilityGrid {
   /** Write the names. If the table is too wide, shorten those of its columns, then those of its rows, then scroll. */
   #fit(table, order, /** @type {ShortNames} */ names) {
     const { box } = this;
+    const { lastStep } = names;
     const columnNames = table.querySelectorAll("[scope=col] span");
     const rowNames = table.querySelectorAll("[scope=row]");
     // Each call leaves its names in the table, so the last one decides.
     const fitsWith = (columnStep, rowStep, spare = 0) => {
       order.forEach((node, index) => {
-        setName(columnNames[index], names.at(node, columnStep), node.label, withoutNode);
-        setName(rowNames[index], names.at(node, rowStep), node.label, atBeginning);
+        // Beside shortened names, `2` would look like `…2`.
+        const columnName = columnStep ? names.at(node, columnStep) : shortLabel(node.label);
+        setText(columnNames[index], columnName);
+        setWholeText(columnNames[index], shortLabel(node.label));
+        setText(rowNames[index], atBeginning(names.at(node, rowStep)));
+        setWholeText(rowNames[index], atBeginning(node.label));
       });
       return table.offsetWidth <= box.clientWidth + spare;
     };
@@ -62,25 +69,22 @@ export class ReachabilityGrid {
     const fitsAsItIs = fitsWith(0, 0, STORY_PADDING);
     setAttribute(table, "data-narrow", !fitsAsItIs);
     const fitsWithWholeRows = fitsAsItIs || fitsAtSomeStep((step) => fitsWith(step, 0));
-    const fits = fitsWithWholeRows || fitsAtSomeStep((step) => fitsWith(names.lastStep, step));
+    const fits = fitsWithWholeRows || fitsAtSomeStep((step) => fitsWith(lastStep, step));
+    const scrolls = !fits && !fitsWith(lastStep, lastStep, STORY_PADDING);
+    this.#setScrolling(scrolls, rowNames[0].offsetWidth);
+  }
 
-    const scrolls = !fits;
+  #setScrolling(scrolls, rowNameWidth) {
+    const { box } = this;
     setAttributes(box, {
       "data-sideways": scrolls,
+      "data-keeps-names": scrolls && rowNameWidth <= MOST_KEPT_SHARE * box.clientWidth,
       tabindex: scrolls ? 0 : undefined,
       role: scrolls ? "group" : undefined,
       "aria-label": scrolls ? TITLE : undefined,
     });
     setHidden(this.hint, !scrolls);
   }
-}
-
-const withoutNode = (label) => label.replace(/^node /, "");
-
-/** Show `text` in a heading, in place of the whole `label`. `styled` makes either look like a heading. */
-function setName(cell, text, label, styled) {
-  setText(cell, styled(text));
-  setWholeText(cell, styled(label));
 }
 
 /** The table without the names of the nodes. `failed` has the broken links as `from/to`. */

@@ -79,9 +79,11 @@ export function cutDistinct(texts, width, measure) {
   });
 }
 
-/** A word with the separators after it, and with those before it. The daemon's own ellipsis separates, too. */
-const WORD_FROM_START = /[^-_.:…]+[-_.:…]*/gu;
-const WORD_FROM_END = /[-_.:…]*[^-_.:…]+/gu;
+/** A word with the separators after it, and with those before it. */
+const WORD_FROM_START = /[^-_.:]+[-_.:]*/gu;
+const WORD_FROM_END = /[-_.:]*[^-_.:]+/gu;
+/** A label whose middle the daemon has cut out. It ends with the number of its node if another node has the same name. */
+const CUT_LABEL = /^(?<head>.+)…(?<tail>[^#]+)(?<number>#\d+)?$/u;
 /** The daemon puts these invisible characters around a label that runs from right to left. */
 const ISOLATE = "\u2068";
 const END_ISOLATE = "\u2069";
@@ -94,17 +96,17 @@ const ISOLATES = /[\u2068\u2069]/g;
  * A label such as `node 2` is no name, and shares no words. It becomes `2` if all nodes have such labels.
  */
 export class ShortNames {
-  /** By node. */
-  #labels;
+  #ids;
+  /** By node, the names that are divided into words. */
   #names;
   /** For each step, how many characters a name loses at its `start` and at its `end`. */
   #steps;
 
-  /** @param {{id: number, label: string}[]} nodes */
+  /** @param {{id: number, label: string, name: string}[]} nodes */
   constructor(nodes) {
     const named = nodes.filter(({ label }) => shortLabel(label) === label);
-    this.#labels = new Map(nodes.map(({ id, label }) => [id, label]));
-    this.#names = new Map(named.map(({ id, label }) => [id, label.replace(ISOLATES, "")]));
+    this.#ids = new Set(nodes.map(({ id }) => id));
+    this.#names = new Map(named.map((node) => [node.id, uncutLabel(node)]));
     this.#steps = stepsOf([...this.#names.values()]);
     /** The step with the shortest forms. Step 0 has the labels themselves. */
     this.lastStep = named.length ? this.#steps.length - 1 : 1;
@@ -112,14 +114,16 @@ export class ShortNames {
 
   /** The form of a node's label at `step`. `label` is returned for a node that is not one of the cluster. */
   at({ id, label }, step) {
-    if (step === 0 || !this.#labels.has(id)) return label;
+    if (step === 0 || !this.#ids.has(id)) return label;
     if (!this.#names.size) return shortLabel(label);
     if (!this.#names.has(id)) return label;
     const { start, end } = this.#steps[step];
     const rest = this.#rest(id, step);
-    // The daemon has cut this name already, and its ellipsis stays the only one.
+    // If the daemon's cut could not be undone, its ellipsis stays the only one.
     const mark = rest.includes("…") ? "" : "…";
-    return isolatedLike(label, `${start ? mark : ""}${rest}${end ? mark : ""}`);
+    const form = isolatedLike(label, `${start ? mark : ""}${rest}${end ? mark : ""}`);
+    // The daemon may have cut out more than these words.
+    return form.length < label.length ? form : label;
   }
 
   /** The first step for which `fits` is true; undefined if there is none. */
@@ -140,7 +144,9 @@ export class ShortNames {
   fitted(node, width, measure) {
     const step = this.firstStep((each) => measure(this.at(node, each)) <= width);
     if (step !== undefined) return this.at(node, step);
-    if (!this.#names.has(node.id)) return shortLabel(node.label);
+    if (!this.#names.size) return shortLabel(node.label);
+    // Beside named nodes, `2` would look like `…2`. A filter of events has `n2` for `node 2`, too.
+    if (!this.#names.has(node.id)) return node.label.replace(/^node /, "n");
 
     const own = this.#rest(node.id, this.lastStep);
     const others = [...this.#names.keys()].filter((id) => id !== node.id).map((id) => this.#rest(id, this.lastStep));
@@ -161,17 +167,23 @@ export class ShortNames {
 
 const isolatedLike = (label, text) => (label.startsWith(ISOLATE) ? `${ISOLATE}${text}${END_ISOLATE}` : text);
 
+/** A label with the middle that the daemon has cut out. That cut moves with a name's length, and hides shared words. */
+function uncutLabel({ label, name }) {
+  const text = label.replace(ISOLATES, "");
+  const { head, tail, number = "" } = CUT_LABEL.exec(text)?.groups ?? {};
+  if (head === undefined) return text;
+  // The daemon drops the domain of a long host name. It also replaces some characters, and then nothing matches.
+  const [host] = name.split(".");
+  const whole = [host, name].find((each) => each.startsWith(head) && each.endsWith(tail));
+  return whole === undefined ? text : whole + number;
+}
+
 /** The steps of `ShortNames`. */
 function stepsOf(names) {
   const first = sharedWords(names.map((name) => name.match(WORD_FROM_START) ?? []));
   const start = first.join("").length;
   const last = sharedWords(names.map((name) => (name.slice(start).match(WORD_FROM_END) ?? []).toReversed()));
-  const lengthsOf = (words) =>
-    words.flatMap((_, index) => {
-      // The words up to an ellipsis of the daemon are lost at once. Otherwise the name would have two.
-      const hasEllipsisLater = words.slice(index + 1).some((word) => word.includes("…"));
-      return hasEllipsisLater ? [] : words.slice(0, index + 1).join("").length;
-    });
+  const lengthsOf = (words) => words.map((_, index) => words.slice(0, index + 1).join("").length);
   return [
     { start: 0, end: 0 },
     ...lengthsOf(first).map((length) => ({ start: length, end: 0 })),

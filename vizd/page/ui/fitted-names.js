@@ -38,7 +38,7 @@ const shortNamesMemo = new Memo();
 
 /** The shorter forms of the labels of the members. It is the same object until these change. */
 export function shortNamesOf(/** @type {Model} */ { nodes }) {
-  const key = nodes.map(({ id, label }) => `${id}/${label}`).join();
+  const key = nodes.map(({ id, label, name }) => `${id}/${label}/${name}`).join();
   return shortNamesMemo.get([key], () => new ShortNames(nodes));
 }
 
