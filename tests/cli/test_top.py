@@ -22,15 +22,15 @@ from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import NAME, VIZCTL, VizctlCase, environment
 from tests.support.search import given
+from tests.support.top_inputs import NOW_MS, cluster, finding, node_is, shard_is
 from vizd.cli.shard_text import shard_text
 from vizd.cli.top.model import MAX_FINDINGS, Model
 from vizd.cli.top.rates import RATES_KEPT_S
 from vizd.cli.top.screen import KEYS, View, draw
 from vizd.cli.top.verdict import verdict_of
-from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Summary, Windows
+from vizd.client.messages import Batch, Connected, Disconnected, Gap, IncidentUpdate, Summary, Windows
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
 
-NOW_MS = 1_700_000_000_000
 SHELL = "import fcntl, os, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); os.execvp('sh', ['sh', '-i'])"
 """Starts a shell with job control. The terminal has to send it the signals of the keyboard."""
 
@@ -44,34 +44,12 @@ def batch(*events: dict[str, Any], **options: Any) -> Batch:
     return Batch(data=Windows(window_start=0, window_end=1, events=list(events), summary=summary), **options)
 
 
-def finding(number: int, severity: str = "critical", is_open: bool = True) -> FindingUpdate:
-    return FindingUpdate(
-        id=f"x/{number}", rule="x", severity=severity, subject={}, first_ms=NOW_MS - 60_000 + number, last_ms=NOW_MS,
-        open=is_open, conclusive=True, detail=f"Finding {number} is \x1b[31mopen.",
-    )  # fmt: skip
-
-
 def alive(node: int) -> dict[str, Any]:
     return event("Swim", {"node": node, "kind": "Alive"}, node)
 
 
 def elected(shard: int, node: int) -> dict[str, Any]:
     return event("Raft", {"shard": shard, "term": 1, "kind": {"kind": "LeaderElected", "node": node}}, node)
-
-
-def cluster(*statuses: dict[str, Any], change: int = 1) -> dict[str, Any]:
-    """An answer of ``/api/cluster``."""
-    return {"change": change, "statuses": list(statuses)}
-
-
-def node_is(node: int, state: str = "alive") -> dict[str, Any]:
-    """The status of a node from an older daemon."""
-    return {"node": node, "name": None, "state": state, "since_ms": NOW_MS}
-
-
-def shard_is(shard: int, leader: int | None, state: str = "led") -> dict[str, Any]:
-    """The status of a shard from an older daemon."""
-    return {"shard": shard, "state": state, "leader": leader, "last_leader": None, "reason": "elected", "term": 1}
 
 
 def fsync(node: int, ms: int) -> dict[str, Any]:

@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.cli.test_top import NOW_MS, cluster, finding, node_is, shard_is
 from tests.support.incident_maps import incident
+from tests.support.top_inputs import NOW_MS, cluster, finding, node_is, shard_is
 from vizd.cli.top.model import Model
 from vizd.cli.top.screen import View, draw
 from vizd.client.messages import Connected, IncidentUpdate, Summary
