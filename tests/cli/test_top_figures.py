@@ -15,7 +15,7 @@ from tests.support.web.scripted_daemon import Answer, ScriptedDaemon
 from vizd.cli.commands.top import FIRST_DATA_S
 from vizd.cli.options import CommonOptions
 from vizd.cli.top.model import Model
-from vizd.cli.top.node_table import node_lines
+from vizd.cli.top.node_table import NodeTable
 from vizd.cli.top.run import Top
 from vizd.cli.top.sections import rate_lines
 from vizd.client import api
@@ -156,7 +156,7 @@ class CompactionTests(PolledCase):
 
     def cell(self) -> int:
         """Return the cell ``compacts`` of node 1."""
-        _title, _headings, row = node_lines(self.top.model, 0, width=119, scroll=0, max_rows=1)
+        _title, _headings, row = NodeTable(self.top.model, 0, width=119).lines(scroll=0, max_rows=1)
         *_, compacts, _lost = row.plain.split()
         return int(compacts)
 

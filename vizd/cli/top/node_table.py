@@ -1,4 +1,4 @@
-"""The table of nodes on the screen of ``top``. The functions are pure."""
+"""The table of nodes on the screen of ``top``. The code is pure."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -11,7 +11,7 @@ from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import NodeRow
 from vizd.util.time_units import two_units_text
 
-__all__ = ["LINES_ABOVE_ROWS", "node_lines"]
+__all__ = ["LINES_ABOVE_ROWS", "NodeTable"]
 
 LINES_ABOVE_ROWS = 2
 """The heading of the section, and the names of the columns."""
@@ -50,51 +50,61 @@ _MIN_LABEL_WIDTH = 12
 """A label is shortened to a third of the table's width, but never to fewer characters than this."""
 
 
-def node_lines(
-    model: Model, now_ms: int, width: int, *, scroll: int, max_rows: int, has_unicode: bool = True
-) -> list[Text]:
-    """Return the section with the nodes. Those that are not up come first, and then those with an open finding.
+class NodeTable:
+    """The section with the nodes. Those that are not up come first, and then those with an open finding.
 
-    :param scroll: the number of nodes to skip. No more are skipped than the last node needs to be shown.
-    :param max_rows: the most nodes to show. The heading says if there are more.
+    It sorts the nodes once, because a screen may need the section in two lengths.
     """
-    labels = model.labels
-    members = model.members
-    led_counts = model.led_counts()
-    with_findings = model.nodes_with_findings
-    member_labels = {node.number: labels[node.number] for node in members}
-    label_width = max(_MIN_LABEL_WIDTH, width // 3)
-    short_labels = _shorten_labels(member_labels, label_width, ellipsis="…" if has_unicode else "...")
 
-    def order(node: NodeRow) -> tuple[bool, int, tuple[int, str]]:
-        name_key = name_order(labels[node.number])
+    def __init__(self, model: Model, now_ms: int, width: int, *, has_unicode: bool = True) -> None:
+        self._model = model
+        self._now_ms = now_ms
+        self._width = width
+        self._labels = model.labels
+        self._led_counts = model.led_counts()
+        self._with_findings = model.nodes_with_findings
+        self._nodes = sorted(model.members, key=self._order)
+        self._problem_count = sum(map(self._has_problem, self._nodes))
+        member_labels = {node.number: self._labels[node.number] for node in self._nodes}
+        label_width = max(_MIN_LABEL_WIDTH, width // 3)
+        self._short_labels = _shorten_labels(member_labels, label_width, ellipsis="…" if has_unicode else "...")
+
+    def lines(self, *, scroll: int, max_rows: int) -> list[Text]:
+        """Return the heading and the table.
+
+        :param scroll: the number of nodes to skip. No more are skipped than the last node needs to be shown.
+        :param max_rows: the most nodes to show. The heading says if there are more.
+        """
+        node_count = len(self._nodes)
+        row_count = max(0, min(max_rows, node_count))
+        first = max(0, min(scroll, node_count - row_count))
+        positions = range(first, first + row_count)
+        shown = [self._nodes[position] for position in positions]
+        hidden_problems = self._problem_count - sum(map(self._has_problem, shown))
+        rows = [self._row(node) for node in shown]
+        column_names, *row_texts = table_lines(_useful_columns(shown), rows, self._width, droppable=_DROPPED_FIRST)
+
+        lines = [_heading(node_count, positions, hidden_problems, self._width), Text(column_names, "bold")]
+        for node, text in zip(shown, row_texts, strict=True):
+            style = "" if node.is_healthy else "red"
+            lines.append(Text(text, style))
+        return lines
+
+    def _order(self, node: NodeRow) -> tuple[bool, int, tuple[int, str]]:
+        name_key = name_order(self._labels[node.number])
         if node.is_healthy:
-            return True, node.number not in with_findings, name_key
+            return True, node.number not in self._with_findings, name_key
         return False, _STATE_RANKS.get(node.state_word, _OTHER_STATE_RANK), name_key
 
-    def has_problem(node: NodeRow) -> bool:
+    def _has_problem(self, node: NodeRow) -> bool:
         is_down = not node.is_healthy and node.state_word != "left"
-        return is_down or node.number in with_findings
+        return is_down or node.number in self._with_findings
 
-    def row(node: NodeRow) -> dict[str, str]:
-        leads = count_text(led_counts[node.number]) if model.has_statuses else UNKNOWN
-        measurements = _measurement_cells(node, model.compaction_count(node))
-        return {"node": short_labels[node.number], "state": _state_cell(node, now_ms), "leads": leads, **measurements}
-
-    nodes = sorted(members, key=order)
-    row_count = max(0, min(max_rows, len(nodes)))
-    first = max(0, min(scroll, len(nodes) - row_count))
-    positions = range(first, first + row_count)
-    shown = [nodes[position] for position in positions]
-    hidden_problems = sum(map(has_problem, nodes)) - sum(map(has_problem, shown))
-    rows = [row(node) for node in shown]
-    column_names, *row_texts = table_lines(_useful_columns(shown), rows, width, droppable=_DROPPED_FIRST)
-
-    lines = [_heading(len(nodes), positions, hidden_problems, width), Text(column_names, "bold")]
-    for node, text in zip(shown, row_texts, strict=True):
-        style = "" if node.is_healthy else "red"
-        lines.append(Text(text, style))
-    return lines
+    def _row(self, node: NodeRow) -> dict[str, str]:
+        leads = count_text(self._led_counts[node.number]) if self._model.has_statuses else UNKNOWN
+        state = _state_cell(node, self._now_ms)
+        measurements = _measurement_cells(node, self._model.compaction_count(node))
+        return {"node": self._short_labels[node.number], "state": state, "leads": leads, **measurements}
 
 
 def _heading(node_count: int, positions: range, hidden_problems: int, width: int) -> Text:

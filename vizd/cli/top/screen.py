@@ -14,7 +14,7 @@ from rich.text import Text
 from vizd.cli.top import sections, shard_sections
 from vizd.cli.top.lines import more_line, with_dots, with_more
 from vizd.cli.top.model import Model
-from vizd.cli.top.node_table import LINES_ABOVE_ROWS, node_lines
+from vizd.cli.top.node_table import LINES_ABOVE_ROWS, NodeTable
 
 __all__ = ["KEYS", "Screen", "View", "draw", "is_large"]
 
@@ -142,11 +142,10 @@ def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_t
         left_width = min(_MAX_LEFT_WIDTH, width * 2 // 5)
         right_width = width - left_width - len(_COLUMN_GAP)
 
+    node_table = NodeTable(model, now_ms, right_width, has_unicode=view.has_unicode)
+
     def nodes_in(line_count: int) -> list[Text]:
-        max_rows = line_count - LINES_ABOVE_ROWS
-        return node_lines(
-            model, now_ms, right_width, scroll=view.scroll, max_rows=max_rows, has_unicode=view.has_unicode
-        )
+        return node_table.lines(scroll=view.scroll, max_rows=line_count - LINES_ABOVE_ROWS)
 
     urgent = _urgent_sections(model, left_width)
     watched = sections.watched_lines(model, right_width, view.url)
