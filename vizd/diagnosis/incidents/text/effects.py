@@ -68,10 +68,9 @@ def side_sentences(cluster: Cluster, effects: Sequence[Effect], sides: Sides) ->
     They cover up to ``MAX_LISTED`` sides. If they would be too long, they count the nodes instead of naming them.
     """
     listed = sides[:MAX_LISTED]
-    named = list(_partition_effects(cluster, listed))
-    if not named or named[0] != effects[0]:
+    if not listed or effects[0] != next(_partition_effects(cluster, listed)):
         return ()
-    sentences = [effect.text for effect in named]
+    sentences = [effect.text for effect in effects[: len(listed)]]
     if len(" ".join(sentences)) > _MAX_SIDES_CHARACTERS:
         sentences = [effect.text for effect in _partition_effects(cluster, listed, has_names=False)]
     further_count = len(sides) - len(listed)
