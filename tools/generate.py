@@ -75,12 +75,10 @@ def _write_changed(files: Iterable[tuple[str, str]]) -> None:
 
 if __name__ == "__main__":
     sys.path[0] = str(ROOT)  # The declarations of this tree, even if another tree is installed.
-    from tools.page_bundle import COMPRESSED_SCRIPT, bundle_page, compress_script
+    from tools.page_bundle import bundle_page
 
     try:
         _write_changed(generate())
         _write_changed(bundle_page().items())  # Last, because some modules of the page are generated.
-        if compress_script():
-            print(COMPRESSED_SCRIPT)
     except RuntimeError as why:
         sys.exit(str(why))

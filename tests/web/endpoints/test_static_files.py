@@ -16,12 +16,12 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.web.memory_http import Answer, Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
-from vizd.web.endpoints.static_files import STATIC_FOLDER, built_in_page, page_files
+from vizd.web.endpoints.static_files import STATIC_FOLDER, page_files
 from vizd.web.site import Root
 
 INDEX = b"<!doctype html><title>NoriKV</title>" + b"<p>a page</p>" * 50
 SCRIPT = "export const unit = 'µs'\n".encode()
-MAX_SENT_BYTES = 100_000
+MAX_SENT_BYTES = 110_000
 """Of the whole page, compressed."""
 
 
@@ -58,14 +58,6 @@ class FilesTests(SynchronousTestCase):
             answer = self.browser.get(path)
             self.assertEqual((answer.status, answer.body), (200, content), path)
             self.assertEqual(answer.headers["content-type"], content_type)
-
-    def test_a_prepared_gzip_file_is_sent_only_while_it_has_the_same_content(self) -> None:
-        prepared = gzip.compress(SCRIPT, mtime=1)
-        self.write("main.js.gz", prepared)
-        self.assertEqual(self.browse().get("/static/main.js", Accept_Encoding="gzip").body, prepared)
-        self.write("main.js", SCRIPT.upper())
-        sent = self.browse().get("/static/main.js", Accept_Encoding="gzip").body
-        self.assertEqual(gzip.decompress(sent), SCRIPT.upper())
 
     def test_the_query_is_ignored(self) -> None:
         self.assertEqual(self.browser.get("/?at=1765000000000&node=3").body, INDEX)
@@ -205,9 +197,7 @@ class BuiltInTests(SynchronousTestCase):
     def test_every_file_of_its_folder_is_served(self) -> None:
         files = {file for file in STATIC_FOLDER.rglob("*") if file.is_file()}
         files -= {STATIC_FOLDER / name for name in ("package.json", "tsconfig.json", "types.d.ts")}  # For tools.
-        compressed_script = STATIC_FOLDER / "main.min.js.gz"
-        self.assertEqual(len(page_files(Admission())), len(files - {compressed_script}))
-        self.assertEqual(built_in_page()["/static/main.min.js"].compressed.content, compressed_script.read_bytes())
+        self.assertEqual(len(page_files(Admission())), len(files))
 
     def test_its_script_and_styles_contain_every_module_and_style_sheet(self) -> None:
         for suffix in (".js", ".css"):

@@ -8,8 +8,6 @@ from the other scripts and styles.
 import gzip
 import hashlib
 import re
-import struct
-import zlib
 from base64 import b64encode
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -135,7 +133,8 @@ def _read_folder(folder: Path) -> dict[str, PageFile]:
 
 def _read_file(file: Path) -> PageFile:
     content = file.read_bytes()
-    compressed = _compress(file, content)
+    # Without a time in its header, the same content always gives the same bytes, as the ETag promises.
+    compressed = gzip.compress(content, compresslevel=9, mtime=0)
     # A strong ETag identifies the bytes that are sent, so each encoding has its own.
     digest = hashlib.sha256(content).hexdigest()[:32].encode()
     return PageFile(
@@ -144,18 +143,6 @@ def _read_file(file: Path) -> PageFile:
         plain=Variant(content, b'"%s"' % digest),
         compressed=Variant(compressed, b'"%s-gzip"' % digest),
     )
-
-
-def _compress(file: Path, content: bytes) -> bytes:
-    """Return the content of a file as gzip. ``tools/generate.py`` puts a smaller result beside the largest file."""
-    prepared_file = file.with_name(f"{file.name}.gz")
-    prepared = prepared_file.read_bytes() if prepared_file.is_file() else b""
-    # A gzip file ends with the checksum and the size of its content. They differ if only the file itself has changed.
-    trailer = struct.pack("<II", zlib.crc32(content), len(content))
-    if prepared.endswith(trailer):
-        return prepared
-    # Without a time in its header, the same content always gives the same bytes, as the ETag promises.
-    return gzip.compress(content, compresslevel=9, mtime=0)
 
 
 def _policy_for(content: bytes) -> bytes:
