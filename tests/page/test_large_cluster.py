@@ -4,6 +4,7 @@ The incident files in ``long_names/`` are of simulated nodes:
 
 - ``partition_eu``: four of ``norikv-prod-eu-0`` to ``-8`` are cut off.
 - ``outage_six``: two of ``norikv-prod-eu-0`` to ``-5`` have died.
+- ``uuid_dead``: one of five nodes whose names are UUIDs has died.
 - ``zones``: two of six nodes such as ``kv-east-1`` and ``kv-west-1`` are cut off.
 """
 
@@ -51,9 +52,9 @@ class LongNamesTests(PageTestCase):
     def setUp(self) -> None:
         self._pages = []
 
-    def open_file(self, name: str, path: str, selector: str, width: int, height: int) -> Any:
+    def open_file(self, name: str, path: str, selector: str, width: int, height: int, scale: float = 1) -> Any:
         """Return the page of a file when an element has text."""
-        page = self.open(path, _port_of(name), width=width, height=height)
+        page = self.open(path, _port_of(name), width=width, height=height, scale=scale)
         page.wait_for(f"{selector} is shown", lambda: page.text(selector))
         return page
 
@@ -96,6 +97,14 @@ class LongNamesTests(PageTestCase):
         replicas = {name for text in page.run(_TEXTS, REPLICAS) for name in text.split(", ")}
         self.assertEqual(replicas, {f"…{zone}-{number}" for zone in ("east", "north", "west") for number in (1, 2)})
 
+    def test_a_further_replica_that_only_the_daemon_has_cut_is_shown_in_part(self) -> None:
+        page = self.open_file("uuid_dead", "/?view=table", REPLICAS, 1366, 768)
+        first_row = page.find(REPLICAS)[0]
+        self.assertRegex(page.text(REPLICAS), r"^[\w-]+…[\w-]+, [\w-]+…")
+        self.assertEqual(page.run(_CUT, REPLICAS)[0], page.text(REPLICAS))
+        # The ellipsis of the styles would replace an unbroken name as a whole.
+        self.assertEqual(first_row.find_elements("css selector", ".unbroken"), [])
+
     def test_the_wall_shortens_only_the_names_that_do_not_fit_and_does_not_write_them_again(self) -> None:
         page = self.open_file("outage_six", "/?wall", "#wall [data-bar=no]", 1920, 1080)
         page.wait_for("the deaths are shown", lambda: len(page.find("#wall .tiles [data-down]")) == 2)
@@ -117,6 +126,19 @@ class LongNamesTests(PageTestCase):
         page.wait_for("it is smaller", lambda: 52 < page.run(_HEADLINE) < 104)
         page.resize(1920, 1800)
         page.wait_for("it has its full size", lambda: page.run(_HEADLINE) == 104)
+
+    def test_the_headline_of_the_wall_keeps_its_size_on_a_scaled_display(self) -> None:
+        page = self.open_file("partition_eu", "/?wall", "#wall h1 .rest", 1536, 864, scale=1.25)
+        self.assertEqual(page.run("return devicePixelRatio"), 1.25)
+        page.wait_for("all parts are shown", lambda: page.find("#wall .tiles li") and page.find("#wall .bars li"))
+        page.wait_for("it is as large as at 100 %", lambda: 52 < page.run(_HEADLINE) * 1.25 < 104)
+
+    def test_a_long_note_on_the_wall_leaves_a_gap_to_its_heading(self) -> None:
+        page = self.open_file("outage_six", "/?wall", "#wall .label span", 1920, 1080)
+        gap = page.run("""const [heading, note] = document.querySelector('#wall .label').children;
+            note.append(' and so on'.repeat(20));
+            return note.getBoundingClientRect().left - heading.getBoundingClientRect().right""")
+        self.assertGreaterEqual(gap, 16)
 
 
 class ManyNodesTests(PageTestCase):

@@ -1,7 +1,7 @@
 """Headless Chromium, driven over WebDriver, for tests that open the page as an operator does.
 
 It needs Debian's ``chromium`` and ``chromium-driver``, or other builds of one version on the path. All tests of a
-process share one browser, and each page has its own tab.
+process share one browser for each scale of the display, and each page has its own tab.
 """
 
 import atexit
@@ -53,8 +53,8 @@ _FLAGS = (
 
 
 @functools.cache
-def _driver() -> webdriver.Chrome:
-    """Start the browser that all tests share. It ends with this process."""
+def _driver(scale: float) -> webdriver.Chrome:
+    """Start the browser that all tests with this scale of the display share. It ends with this process."""
     options = webdriver.ChromeOptions()
     # With both paths given, selenium does not search for or download anything.
     if _HEADLESS_SHELL.exists():
@@ -65,7 +65,7 @@ def _driver() -> webdriver.Chrome:
     service = Service(program("chromedriver"))
     profile = tempfile.TemporaryDirectory(prefix="vizd-chromium-")
     atexit.register(profile.cleanup)
-    for flag in (*_FLAGS, f"--user-data-dir={profile.name}"):
+    for flag in (*_FLAGS, f"--force-device-scale-factor={scale}", f"--user-data-dir={profile.name}"):
         options.add_argument(flag)
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     driver = webdriver.Chrome(options=options, service=service)
@@ -94,8 +94,8 @@ class Page(PageContent):
     :ivar driver: the WebDriver, for actions that have no method here.
     """
 
-    def __init__(self, width: int, height: int, scheme: str) -> None:
-        self.driver = _driver()
+    def __init__(self, width: int, height: int, scheme: str, scale: float) -> None:
+        self.driver = _driver(scale)
         self._home = self.driver.window_handles[0]
         self.driver.switch_to.new_window("tab")
         self.resize(width, height)
@@ -112,8 +112,9 @@ class Page(PageContent):
 
     def resize(self, width: int, height: int) -> None:
         """Set the size of the viewport in CSS pixels. Below a width of 720 it is that of a phone."""
+        # With the factor 0, the browser keeps its own. An emulated one would not round the layout as a display does.
         self.command(
-            "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 720
+            "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=0, mobile=width < 720
         )
 
     def visit(self, url: str) -> None:
@@ -163,12 +164,13 @@ class Page(PageContent):
             self.driver.switch_to.window(self._home)
 
 
-def open_page(url: str, width: int = 1440, height: int = 900, scheme: str = "dark") -> Page:
+def open_page(url: str, width: int = 1440, height: int = 900, scheme: str = "dark", scale: float = 1) -> Page:
     """Open ``url`` in a new tab.
 
     :param scheme: the colour scheme, ``dark`` or ``light``.
+    :param scale: that of the display, such as 1.25 for 125 %. Each scale needs a browser of its own.
     """
-    with _replaced_after_error(_driver()):
-        page = Page(width, height, scheme)
+    with _replaced_after_error(_driver(scale)):
+        page = Page(width, height, scheme, scale)
         page.visit(url)
     return page

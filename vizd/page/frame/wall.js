@@ -32,6 +32,8 @@ const LONG_REST = 70;
 /** The type of the headline shrinks in these steps. The least size is that of a page's text on a wall of 1920 px. */
 const SCALE_STEP_PERCENT = 5;
 const LEAST_SCALE_PERCENT = 20;
+/** On a scaled display, rounding can make a text that fills its box seem slightly larger than the box. */
+const ROUNDING_PX = 0.1;
 const NOT_KNOWN = "not known";
 /** More tiles need several rows. Name and status then share a line, which needs wider tiles. */
 const MAX_IN_ONE_ROW = 5;
@@ -75,7 +77,7 @@ export class Wall {
         headline.style.setProperty("--scale", percent / 100);
         const text = sentences.getBoundingClientRect();
         // A single word can be too wide.
-        if (text.height <= box.height && text.right <= box.right) break;
+        if (text.height <= box.height + ROUNDING_PX && text.right <= box.right + ROUNDING_PX) break;
       }
     });
   }

@@ -58,8 +58,9 @@ export class NameCells {
     const isFirstCut = texts.length > 0 && plainWidth(texts[0]) > this.widths.replicas;
     if (isFirstCut) texts[0] = texts[0].replace(/^…/, "");
     const pieces = texts.flatMap((text, index) => {
-      // A further one is shown whole or not at all.
-      const isUnbroken = index > 0 && text.includes("…");
+      // A further one is shown whole or not at all. A label that only the daemon has cut is too long for that: without
+      // its start, different rows would look alike.
+      const isUnbroken = index > 0 && text.includes("…") && text !== nodes[index].label;
       const classes = [!nodes[index].look.sendsData && "away", isUnbroken && "unbroken"];
       return [index > 0 && SEPARATOR, [classes.filter(Boolean).join("."), text]];
     });
