@@ -4,6 +4,7 @@ import contextlib
 import signal
 import sqlite3
 import tempfile
+import threading
 import time
 from itertools import count
 from typing import Any
@@ -11,6 +12,7 @@ from typing import Any
 import grpc
 
 from tests.support.grpc.channels import close_channel
+from tests.support.ports import reserved_port
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.shared_case import SharedCase
 from tests.support.processes.vizctl import RunningCommand
@@ -80,6 +82,27 @@ class WatchTests(SharedCase):
         self.assertEqual((set(node.asked), proxy.asked), ({VIEW, "/health", "/metrics"}, {}))
         self.assertEqual(events(daemon, "wal,lsm,compaction"), [])
         self.assertEqual(daemon.end(), 0)
+
+    def test_the_closed_http_port_of_a_slow_node_that_has_died_is_no_trouble(self) -> None:
+        node = self.node()
+        daemon = self.alone(f"--watch={node}")
+        wait_for_stream(daemon, "talking")
+        # A request to the HTTP port is still open when the node dies, in the pause after a slow answer of gRPC.
+        is_asked, has_died = threading.Event(), threading.Event()
+        self.addCleanup(has_died.set)
+        node.bodies["/metrics"] = lambda _: (is_asked.set(), has_died.wait())
+        daemon.wait_until(is_asked.is_set)
+        answers = node.slow_down_view(2)
+        daemon.wait_until(lambda: answers and not node.open_calls)
+        node.stop()
+        wait_for_stream(daemon, "closed")
+        self.assertFalse(daemon.has_said("Its gRPC port answers"), daemon.lines)
+
+    def test_a_closed_http_port_beside_a_slow_grpc_port_gets_its_warning(self) -> None:
+        node, closed = self.node(), reserved_port()
+        node.slow_down_view(0.5)
+        daemon = self.alone(f"--watch={node.address.grpc}:{closed}")
+        daemon.wait_until(lambda: open_troubles(daemon) == [f"The address 127.0.0.1:{closed} refuses connections"])
 
     def test_each_wrong_address_has_one_finding_that_closes_by_itself(self) -> None:
         good, closed, other, twin, no_http = map(self.node, ("db-1", "db-2", "db-3", "db-1", "db-4"), range(5))

@@ -133,6 +133,8 @@ class AddressWatcher:
         """The name of the last node that was accepted, also if it has moved."""
         self._view_at_health: View | None = None
         """The node's view when it last answered ``/health``; ``None`` if the last round skipped that, or it failed."""
+        self._http_failed_at_s = 0.0
+        """When the HTTP port last gave no answer, by ``time.monotonic``."""
 
     @property
     def has_node(self) -> bool:
@@ -276,8 +278,11 @@ class AddressWatcher:
                 await self._ask_health_if_needed(process)
             totals = await self._probe.requests()
         except NoAnswer:
-            # This is a trouble of the HTTP port only while the gRPC port answers.
-            if self.node.is_answering:
+            # This is a trouble of the HTTP port only while the gRPC port answers. After a slow answer, that port is not
+            # asked for some seconds, in which the node may have died. So each further failure needs a new answer.
+            has_new_grpc_answer = self.node.answered_at_s > self._http_failed_at_s
+            self._http_failed_at_s = time.monotonic()
+            if self.node.is_answering and has_new_grpc_answer:
                 raise
             return False
         # The node can have restarted during the questions.

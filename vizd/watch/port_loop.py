@@ -9,7 +9,7 @@ import time
 from collections.abc import Awaitable, Callable
 
 from vizd.watch.answers import WrongAnswer
-from vizd.watch.probe import NoAnswer
+from vizd.watch.probe import NoAnswer, Refused
 from vizd.watch.trouble import TroubleReporter
 
 __all__ = ["INTERVAL_S", "PortLoop", "WatchedElsewhere", "pause_s"]
@@ -97,7 +97,9 @@ class PortLoop:
             has_answered = await self._ask()
         except NoAnswer as error:
             if self._reports_trouble() and not pause_check.was_paused:
-                self._trouble.report_if_lasting(self._shown_address(), str(error), error.cause, since_s=asked_at_s)
+                # A refusal is not as old as its question: a slow node may have died only just now.
+                since_s = time.monotonic() if isinstance(error, Refused) else asked_at_s
+                self._trouble.report_if_lasting(self._shown_address(), str(error), error.cause, since_s=since_s)
             return INTERVAL_S
         except WrongAnswer as error:
             # An answer that is not complete in time counts as wrong, too.

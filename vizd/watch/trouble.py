@@ -27,7 +27,7 @@ class TroubleReporter:
         """:param stream: the watcher's own stream, on which the events are published."""
         self._stream = stream
         self._failing_since_s: float | None = None
-        """The start of the first failed attempt that ``report_if_lasting`` was told of since the last ``end``."""
+        """The start of the first failure that ``report_if_lasting`` was told of since the last ``end``."""
         self._published: WatchEvt.Trouble | None = None
         """The trouble that the daemon knows of."""
         self._published_at_s = 0.0
@@ -35,7 +35,7 @@ class TroubleReporter:
     def report_if_lasting(self, address: str, reason: str, cause: str, *, since_s: float) -> None:
         """Note a failed attempt, and ``report`` it if the failures have lasted for ``_TROUBLE_AFTER_S``.
 
-        :param since_s: when the failed attempt started, by ``time.monotonic``.
+        :param since_s: since when this attempt has shown the failure, by ``time.monotonic``.
         """
         if self._failing_since_s is None:
             self._failing_since_s = since_s

@@ -4,6 +4,7 @@ import contextlib
 import json
 import socket
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -107,6 +108,19 @@ class NodeServer:
         """Set only the answer to ``/health``."""
         samples = [{"shard_id": n, "is_leader": shards[n], "term": 7, "commit_index": 1} for n in sorted(shards)[:10]]
         self.bodies["/health"] = json.dumps({"node_id": self.name, "shard_samples": samples}).encode()
+
+    def slow_down_view(self, seconds: float) -> list[bytes]:
+        """Send the present view only after this time, as an overloaded node does. Return a list of the late answers."""
+        view = self.view
+        answers = []
+
+        def answer_late() -> bytes:
+            time.sleep(seconds)
+            answers.append(view)
+            return view
+
+        self.view = answer_late
+        return answers
 
     @property
     def is_started(self) -> bool:
