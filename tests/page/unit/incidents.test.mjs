@@ -5,7 +5,7 @@ import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
 import { endOf, filtered, isFine, lasts, neighbour, worstOf } from "../../../vizd/page/data/incidents.js";
 import { Incidents } from "../../../vizd/page/data/known-incidents.js";
 import { partitionLine, sidesOf } from "../../../vizd/page/data/partition.js";
-import { blocksOf, targetText, targetsOf } from "../../../vizd/page/frame/incident-blocks.js";
+import { blocksOf, patchesOf, targetText, targetsOf } from "../../../vizd/page/frame/incident-blocks.js";
 import { changeText, groupChanges } from "../../../vizd/page/story/other-changes.js";
 
 const step = (at_ms, over = true) => ({ at_ms, text: "It happened.", subject: {}, over });
@@ -165,6 +165,27 @@ test("blocks that are near each other share a button, which always says that wri
   const [first, second] = targetsOf(blocks(lost, ...near, incident("far", 500)), 1_000);
   assert.match(targetText(first), /^(.{6}near.\n){3}.{6}lost. Writes may be lost.\nand 2 more$/);
   assert.match(targetText(second), /^.{6}far.$/);
+});
+
+const outage = (id, from_ms, to_ms) => incident(id, from_ms, { to_ms, impact: { shards: 1 } });
+const patchText = ({ incident: { id }, x, end, isStrip }) => `${id} ${x}-${end}${isStrip ? " strip" : ""}`;
+
+test("an open warning is only a strip where it overlaps an outage, whichever began first", () => {
+  const all = blocks(outage("before", 100, 300), open("warning", 200), outage("after", 500, 600));
+  assert.deepEqual(patchesOf(all).map(patchText), [
+    "before 100-300",
+    "warning 200-300 strip",
+    "warning 300-500",
+    "warning 600-1000",
+    "after 500-600",
+    "warning 500-600 strip",
+  ]);
+});
+
+test("other blocks cover each other in the order of their starts, but grey ones are at the bottom", () => {
+  const all = blocks(incident("chosen", 10, { to_ms: 300 }), open("warning", 200), incident("grey", 250));
+  assert.deepEqual(patchesOf(all, "chosen").map(patchText), ["grey 250-260", "chosen 10-300", "warning 200-1000"]);
+  assert.deepEqual(patchesOf(all, "grey").map(patchText), ["chosen 10-300", "warning 200-1000", "grey 250-260"]);
 });
 
 test("the list of incidents is filtered by severity, node and the words of all sentences", () => {

@@ -13,6 +13,8 @@ import { theme } from "../ui/theme.js";
 const LEAST_BLOCK_PX = 4;
 /** A block is painted this much smaller than its button, at the top and at the bottom. */
 const BLOCK_INSET = 2;
+/** Below red blocks, an amber one shows as a strip with this share of their height. */
+const STRIP_SHARE = 1 / 4;
 /** The least width of the button over a block, so that a finger can hit it. */
 const LEAST_TARGET_PX = 24;
 /** A button names at most this many incidents. */
@@ -24,36 +26,72 @@ export function drawBlocks(context, /** @type {Page} */ page, /** @type {Timelin
   const blocks = blocksOf(page.store.incidents.byId.values(), scale, width, page.knownUntil());
   const isChosenByUser = !page.time.isLive || page.selection.incident !== undefined;
   const selected = isChosenByUser ? page.incident?.id : undefined;
-  paintBlocks(context, blocks, selected, top + BLOCK_INSET, height - 2 * BLOCK_INSET);
+  const bottom = top + height - BLOCK_INSET;
+  const blockTop = top + BLOCK_INSET;
+  const stripTop = bottom - (bottom - blockTop) * STRIP_SHARE;
+  for (const { incident, x, end, isStrip } of patchesOf(blocks, selected)) {
+    const y = isStrip ? stripTop : blockTop;
+    if (wasOnlyAtRisk(incident)) stripes(context, x, y, end - x, bottom - y);
+    else fill(context, theme[colourOf(incident, selected)], x, y, end - x, bottom - y);
+  }
 
   const createButton = (currentTarget) => {
     const button = element("button", [element("span")]);
     return onClick(button, (event) => page.openIncident(clickedIncident(currentTarget(), event)));
   };
-  showEach(byId("blocks"), targetsOf(blocks, width), createButton, (button, target) => {
+  const targets = targetsOf(blocks, width).map((target) => ({ ...target, selected, stripTop }));
+  showEach(byId("blocks"), targets, createButton, (button, target) => {
     setText(button.firstChild, targetText(target));
     setAttribute(button, "data-right", target.x > width / 2);
     setStyles(button, { left: left + target.x, width: target.end - target.x, top, height });
   });
 }
 
-function paintBlocks(context, blocks, selected, y, height) {
+/** `{incident, x, end, isStrip}` of the rectangles that show the blocks. A later one covers the earlier ones. */
+export function patchesOf(blocks, selected) {
+  const colour = (block) => colourOf(block.incident, selected);
+  const red = blocks.filter((block) => colour(block) === "red");
+  const amber = blocks.filter((block) => colour(block) === "amber");
   // Grey blocks must not hide the others.
-  const isGrey = (block) => colourOf(block.incident, selected) === "base";
+  const isGrey = (block) => colour(block) === "base";
   const greyFirst = [...blocks.filter(isGrey), ...blocks.filter((block) => !isGrey(block))];
-  for (const { incident, x, end } of greyFirst) {
-    if (wasOnlyAtRisk(incident)) stripes(context, x, y, end - x, height);
-    else fill(context, theme[colourOf(incident, selected)], x, y, end - x, height);
-  }
+  return greyFirst.flatMap((block) => {
+    // An amber block would hide an outage if it were over it, and shine through its stripes if it were under it.
+    if (colour(block) === "amber") return partsBeside(block, red);
+    if (colour(block) === "red") return [block, ...stripsOver(block, amber)];
+    return [block];
+  });
 }
 
-/** Of the incidents of a button, the one that is nearest to the pointer; with a key, the newest one. */
-function clickedIncident({ blocks }, { detail, clientX }) {
+const hasWidth = ({ x, end }) => x < end;
+
+/** The parts of a block that overlap none of `others`, which are in order from the left. */
+function partsBeside(block, others) {
+  const parts = [];
+  let { x } = block;
+  for (const other of others) {
+    parts.push({ ...block, x, end: Math.min(block.end, other.x) });
+    x = Math.max(x, other.end);
+  }
+  return [...parts, { ...block, x }].filter(hasWidth);
+}
+
+/** The parts of `others` that overlap a block, as strips. */
+function stripsOver({ x, end }, others) {
+  const stripOf = (other) => ({ ...other, x: Math.max(x, other.x), end: Math.min(end, other.end), isStrip: true });
+  return others.map(stripOf).filter(hasWidth);
+}
+
+/** Of the incidents of a button, the one that is visible nearest to the pointer; with a key, the newest one. */
+function clickedIncident({ blocks, selected, stripTop }, { detail, clientX, clientY }) {
   const isByKey = detail === 0;
   if (isByKey) return blocks.at(-1).incident;
-  const x = clientX - byId("timeline-plot").getBoundingClientRect().left;
-  const distance = (block) => Math.max(0, block.x - x, x - block.end);
-  return sortedBy(blocks.toReversed(), distance)[0].incident;
+  const plot = byId("timeline-plot").getBoundingClientRect();
+  const x = clientX - plot.left;
+  const isOnStrips = clientY - plot.top >= stripTop;
+  const patches = patchesOf(blocks, selected).filter((patch) => isOnStrips || !patch.isStrip);
+  const distance = (patch) => Math.max(0, patch.x - x, x - patch.end);
+  return sortedBy(patches.toReversed(), distance)[0].incident;
 }
 
 /** `{incident, x, end}` of each incident in the plot, from the left. Those that last end at the time `until`. */

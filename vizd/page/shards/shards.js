@@ -36,6 +36,10 @@ const VIEWS = { grid: ShardGrid, history: ShardHistory, table: ShardTable, heat:
 /** The table lists this many shards. More are first shown as a heat map. */
 const FEW_SHARDS = 40;
 
+/** Whether a step about shards can explain their new leaders, or their lack of writes. A step has only its text. */
+const reportsElection = ({ text }) => / (elected|elections) /.test(text);
+const reportsTrouble = (step) => !reportsElection(step) && !/ takes? writes again/.test(step.text);
+
 export class Shards {
   /** Each is made when it is first shown. */
   views = /** @type {Record<string, any>} */ ({});
@@ -149,8 +153,8 @@ export class Shards {
   #drawNote({ shards }, { withNewLeader }) {
     const { summary, hasCounts } = this.page;
     const pieces = [];
-    const addCount = (ids, style, text) => {
-      const step = this.#stepPiece(ids);
+    const addCount = (ids, style, text, explains = reportsTrouble) => {
+      const step = this.#stepPiece(ids, explains);
       pieces.push([style, step ? `${text}, step` : text], step);
     };
     if (hasCounts) {
@@ -165,17 +169,17 @@ export class Shards {
       if (unknown) addCount(idsOf("unknown"), "count", `${formatCount(unknown)} not known`);
     }
     if (this.page.lacksVerdicts) pieces.push(["count", "loading"]);
-    else if (withNewLeader.size) addCount(withNewLeader, "count", "new leaders");
+    else if (withNewLeader.size) addCount(withNewLeader, "count", "new leaders", reportsElection);
     setPieces(byId("shards-note"), ...pieces);
   }
 
-  /** The number of the last step, up to the shown time, that is about one of these shards; undefined: there is none. */
-  #stepPiece(ids) {
+  /** The number of the last step up to the shown time that `explains` one of these shards; undefined: there is none. */
+  #stepPiece(ids, explains) {
     const { incident, time, pointedStep } = this.page;
     const wanted = new Set(ids);
     const steps = incident?.steps ?? [];
     const isAbout = (step) => shardsOf(step).some((shard) => wanted.has(shard));
-    const index = steps.findLastIndex((step) => isAbout(step) && step.at_ms <= time.at);
+    const index = steps.findLastIndex((step) => isAbout(step) && explains(step) && step.at_ms <= time.at);
     if (index < 0) return undefined;
     const style = steps[index] === pointedStep ? "number.pointed" : "number";
     return [style, String(index + 1)];
