@@ -1,12 +1,16 @@
 """Small pieces of text that many commands need. The functions are pure."""
 
-import textwrap
+import re
 from typing import Literal
+
+from rich.cells import cell_len
 
 __all__ = ["escape_unprintable", "file_name_text", "join_sentences", "quantity_text", "without_isolates", "wrap"]
 
 _NARROW_INDENT = 2
 """Replaces an indent that would take more than half of a line."""
+_WORD = re.compile(r" *[^ ]+")
+"""A word with the spaces before it."""
 
 
 def escape_unprintable(text: str) -> str:
@@ -33,17 +37,19 @@ def without_isolates(text: str) -> str:
 def wrap(text: str, width: int, indent: int = 0) -> list[str]:
     """Return ``text`` as lines, with unprintable characters escaped. Only a long word makes a line exceed ``width``.
 
+    :param width: in the cells of a terminal. Some characters take two, and ``textwrap`` would count them as one.
     :param indent: the number of spaces before each line but the first. It is reduced if it exceeds half of ``width``.
     """
     if width < 2 * indent:
         indent = _NARROW_INDENT
-    return textwrap.wrap(
-        escape_unprintable(text),
-        width=max(1, width),
-        subsequent_indent=" " * indent,
-        break_long_words=False,
-        break_on_hyphens=False,
-    )
+    words = _WORD.findall(escape_unprintable(text))
+    lines = words[:1]
+    for word in words[1:]:
+        if cell_len(lines[-1] + word) <= width:
+            lines[-1] += word
+        else:
+            lines.append(" " * indent + word.lstrip(" "))
+    return lines
 
 
 def join_sentences(*sentences: str) -> str:

@@ -8,6 +8,7 @@ from vizd.cli.text import wrap
 __all__ = [
     "INDENT",
     "STYLES",
+    "fit_line",
     "heading",
     "list_item",
     "more_line",
@@ -26,6 +27,9 @@ INDENT = 3
 """The width of a symbol with its space."""
 _DOTS = " ..."
 """Ends a paragraph that is cut."""
+_ASCII_MARKS = str.maketrans({"→": "->", "…": "..."})
+"""The sentences of the daemon can have these two characters."""
+_SHORT_ASCII_MARKS = str.maketrans({"→": ">", "…": "~"})
 
 
 class _UnfinishedLine(Text):
@@ -61,6 +65,15 @@ def with_dots(line: Text, width: int, *, may_lose_words: bool = False) -> Text:
         if not (may_lose_words and has_word):
             return line
     return Text(text + _DOTS, line.style)
+
+
+def fit_line(line: Text, width: int, *, has_unicode: bool) -> None:
+    """Change a line for the terminal: replace the marks that this can't show, and cut the line to ``width`` cells."""
+    if not has_unicode:
+        expanded = line.plain.translate(_ASCII_MARKS)
+        # The line is already wrapped, so longer marks must not push a word out of it.
+        line.plain = expanded if cell_len(expanded) <= width else line.plain.translate(_SHORT_ASCII_MARKS)
+    line.truncate(width)
 
 
 def titled(title: str, lines: list[Text]) -> list[Text]:

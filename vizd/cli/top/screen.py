@@ -12,7 +12,7 @@ from typing import NamedTuple
 from rich.text import Text
 
 from vizd.cli.top import sections, shard_sections
-from vizd.cli.top.lines import more_line, with_dots, with_more
+from vizd.cli.top.lines import fit_line, more_line, with_dots, with_more
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_table import LINES_ABOVE_ROWS, NodeTable
 
@@ -120,10 +120,7 @@ def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> Scre
         lines.append(Text(KEYS, "dim"))
 
     for line in lines:
-        # The sentences of the daemon can have these two characters.
-        if not view.has_unicode:
-            line.plain = line.plain.replace("→", "->").replace("…", "...")
-        line.truncate(width)
+        fit_line(line, width, has_unicode=view.has_unicode)
     return Screen(lines, body.max_scroll)
 
 
@@ -166,7 +163,7 @@ def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_t
     if has_two_columns:
         left = _fit(urgent + background, left_width, room)
         right = _fit(cluster, right_width, room)
-        lines = _join_columns(chain(*left), chain(*right), left_width)
+        lines = _join_columns(chain(*left), chain(*right), left_width, has_unicode=view.has_unicode)
         shown_nodes = right[0]
     else:
         column = _fit(urgent + cluster + background, width, room)
@@ -264,12 +261,13 @@ def _share_lines(column: Sequence[_Section], room: int) -> list[int]:
     return counts
 
 
-def _join_columns(left: Iterable[Text], right: Iterable[Text], left_width: int) -> list[Text]:
+def _join_columns(left: Iterable[Text], right: Iterable[Text], left_width: int, *, has_unicode: bool) -> list[Text]:
     lines = []
     for left_line, right_line in zip_longest(left, right, fillvalue=Text()):
         # Start with an empty ``Text``, or the style of the left line would also cover what is appended to it.
         line = Text().append_text(left_line)
-        line.truncate(left_width, pad=True)
+        fit_line(line, left_width, has_unicode=has_unicode)
+        line.pad_right(left_width - line.cell_len)
         line.append(_COLUMN_GAP)
         line.append_text(right_line)
         lines.append(line)

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from rich.cells import cell_len
 from rich.text import Text
 
 from vizd.cli.shard_text import WRITES_TEXTS, ShardTable, measured_spans_text, shard_problems, writes_of
@@ -124,7 +125,7 @@ def _pack(cells: Iterable[str], width: int) -> list[str]:
     lines: list[str] = []
     for cell in cells:
         appended = f"  {cell}"
-        if lines and len(lines[-1]) + len(appended) <= width:
+        if lines and cell_len(lines[-1] + appended) <= width:
             lines[-1] += appended
         else:
             lines.append(cell)
