@@ -28,7 +28,11 @@ class TwoProcesses(Rule):
         began="a second process tried to publish as {node}",
     )
     advice = Guidance(
-        action="Find the second process that publishes as {node}. It may be a replica that needs its own number.",
+        action=(
+            "Find the second [process that publishes|processes that publish] as {node}."
+            " [It may need its own number|They may need their own numbers], or belong to another cluster."
+            " The wrong process can take the place of a node, and hide its death."
+        ),
         check="Look for the refused process in the daemon's log output around {since}.",
     )
     opens_when = (
