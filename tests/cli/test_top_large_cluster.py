@@ -5,16 +5,20 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 import msgspec
+from rich.cells import cell_len
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.incident_maps import incident
+from tests.support.incident_maps import incident, step
 from tests.support.top_inputs import NOW_MS, cluster, finding, node_is, shard_is
 from vizd.cli.top.model import Model
 from vizd.cli.top.screen import View, draw
 from vizd.client.messages import Connected, IncidentUpdate, Summary
+from vizd.util.time_units import DAY_MS
 
 PODS = [f"norikv-prod-{pod}" for pod in range(30)]
 """Pod 0 is node 1."""
+WIDE_NAMES = [f"東京本番ノード{number}" for number in (1, 2, 3)]
+CUT_UUIDS = [f"{number}a759159-fb7…3bf3729c61{number}" for number in (1, 2, 3)]
 
 
 def model_of(labels: Sequence[str], dead: Collection[str] = ()) -> Model:
@@ -164,3 +168,68 @@ class CutTests(SynchronousTestCase):
         summarize(self.model, "db-1 and db-2 died. 6 shards take no writes.")
         self.assertEqual(lines_of(self.model, 36, 5)[0], "!! db-1 and db-2 died. 6 shards ...")
         self.assertEqual(lines_of(self.model, 47, 5)[0], "!! db-1 and db-2 died. 6 shards take no writes.")
+
+
+class WrapTests(SynchronousTestCase):
+    def assert_keeps_words(self, labels: Sequence[str], **view: Any) -> None:
+        """Check at many widths that a sentence is whole in the verdict and in the steps."""
+        model = model_of(labels)
+        sentence = f"{labels[1]} and {labels[2]} died. 6 shards take no writes."
+        summarize(model, sentence)
+        model.process_message(IncidentUpdate(**incident(advice=[], steps=[step(sentence)])), NOW_MS)
+        for width in range(40, 160):
+            lines = lines_of(model, width, 40, **view)
+            self.assertLessEqual(max(map(cell_len, lines)), width)
+            # The words of the other column can be between those of the sentence.
+            words = re.sub(r"\.\.\.|~", "…", " ".join(lines)).split()
+            for word in sentence.split():
+                self.assertGreaterEqual(words.count(word), 2, (word, width))
+
+    def test_names_with_wide_characters_push_no_word_out_of_a_line(self) -> None:
+        self.assert_keeps_words(WIDE_NAMES)
+
+    def test_the_marks_of_a_terminal_without_unicode_push_no_word_out_of_a_line(self) -> None:
+        self.assert_keeps_words(CUT_UUIDS, has_unicode=False)
+
+    def test_a_mark_is_short_only_in_a_line_that_would_overflow(self) -> None:
+        model = model_of(PODS[:1])
+        summarize(model, "a…b: 1 → 2")
+        first_lines = [lines_of(model, width, 24, has_unicode=False)[0] for width in (16, 15)]
+        self.assertEqual(first_lines, ["!! a...b: 1 -> 2", "!! a~b: 1 > 2"])
+
+    def test_the_second_column_stays_aligned_without_unicode(self) -> None:
+        model = model_of(PODS[:1])
+        model.process_message(IncidentUpdate(**incident(advice=[{"text": f"Start {CUT_UUIDS[0]}."}])), NOW_MS)
+        headings, advice, *_ = from_heading(lines_of(model, 120, 24, has_unicode=False), "what to do")
+        self.assertEqual(advice.index("node"), headings.index("nodes"))
+
+    def test_the_leaders_of_all_shards_are_whole_with_wide_characters(self) -> None:
+        model = model_of(WIDE_NAMES)
+        model.update_statuses(cluster(*(shard_is(shard, 1) for shard in range(9))))
+        leaders = re.findall(r"s\d:(\S+)", "\n".join(lines_of(model, 80, 24)))
+        self.assertEqual(leaders, WIDE_NAMES[:1] * 9)
+
+
+class DateTests(SynchronousTestCase):
+    def step_lines(self, *after_ms: int, height: int = 24) -> list[str]:
+        model = model_of(PODS[:1])
+        steps = [step("It happened.", each) for each in after_ms]
+        model.process_message(IncidentUpdate(**incident(advice=[], steps=steps)), NOW_MS)
+        _, *lines = from_heading(lines_of(model, 80, height), "what happened")
+        return [line for line in lines if line.startswith("2")]
+
+    def test_the_first_step_of_each_day_has_its_date_if_the_steps_span_a_day(self) -> None:
+        self.assertEqual(
+            self.step_lines(0, 1_000, DAY_MS),
+            [
+                "2023-11-14 22:13:20.1 It happened.",
+                "22:13:21.1 It happened.",
+                "2023-11-15 22:13:20.1 It happened.",
+            ],
+        )
+
+    def test_steps_within_a_day_have_no_date_even_after_midnight(self) -> None:
+        self.assertEqual(self.step_lines(0, DAY_MS - 100), ["22:13:20.1 It happened.", "22:13:20.0 It happened."])
+
+    def test_a_single_line_of_steps_has_more_than_a_date(self) -> None:
+        self.assertEqual(self.step_lines(0, DAY_MS, height=8), ["2023-11-14 22:13:20.1 It happened."])

@@ -1,5 +1,6 @@
 """The page for an incident that is longer than the log: its dates, and the way to its page of the archive."""
 
+import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -243,3 +244,16 @@ class DateTests(LongIncidentCase):
         page.resize(320, 640)
         page.wait_for("it has no zone", lambda: page.text(f"{_HEADING} .note") == f"{start} to {end}")
         self.assertTrue(page.run(_FITS, _HEADING))
+
+    def test_the_first_step_of_a_later_day_follows_its_date_unless_the_story_is_narrow(self) -> None:
+        self.revive_node()
+        last_step = self.incident()["steps"][-1]
+        date, _ = date_and_time(last_step["at_ms"]).split()
+        first_of_day = next(step for step in self.incident()["steps"] if date in date_and_time(step["at_ms"]))
+        page = self.open(f"/?incident={self.incident_id}")
+        page.wait_for("the last step is shown", lambda: last_step["text"] in page.text(".steps"))
+        copied = page.shown(".steps").text
+        self.assertEqual(re.findall(r"\d{4}-\d\d-\d\d", copied), [date])
+        self.assertRegex(copied, rf"{date}\s+\d\s+{clock(first_of_day['at_ms'])}")
+        page.resize(390, 844)
+        page.wait_for("no step has a date", lambda: date not in page.text(".steps"))

@@ -21,6 +21,7 @@ from vizd.diagnosis.incidents.text.node_advice import LostMajorities
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.eventlog.window import START
 from vizd.events.watchers import STAND_IN
+from vizd.util.time_units import DAY_MS
 
 
 def texts(cluster: ScriptedCluster) -> list[str]:
@@ -50,6 +51,15 @@ class NodeTests(ScriptedTests):
         cluster.send(*(cluster.election(1, shard, 5) for shard in cluster.shards))
         cluster.wait(40)
         self.assertEqual((cluster.one().open, texts(cluster)), (False, [logs]))
+
+    def test_the_times_of_deaths_that_are_days_apart_have_dates(self) -> None:
+        cluster = ScriptedCluster()
+        cluster.kill(2)
+        cluster.pause_daemon(3 * 86_400)
+        cluster.wait(20)
+        cluster.kill(3)
+        cluster.wait(5)
+        self.assertIn("of nodes 2 and 3 around 2025-12-06 05:46:40 and 2025-12-09 05:47:02 UTC.", texts(cluster)[1])
 
     def test_one_node_is_not_enough_if_a_majority_needs_two(self) -> None:
         cluster = ScriptedCluster(nodes=5)
@@ -217,6 +227,27 @@ class RuleTests(SynchronousTestCase):
                 if check.command:
                     _, name, *arguments = shlex.split(check.command)
                     vizctl.commands[name].make_context(name, arguments)
+
+    def test_a_second_process_is_said_to_be_able_to_hide_a_death(self) -> None:
+        danger = "or belong to another cluster. The wrong process can take the place of a node, and hide its death."
+        self.assertEqual(
+            [self.advice("two-processes", count)[0].text for count in (1, 2)],
+            [
+                f"Find the second process that publishes as node 2. It may need its own number, {danger}",
+                f"Find the second processes that publish as nodes 2 and 3. They may need their own numbers, {danger}",
+            ],
+        )
+
+    def test_the_start_and_the_end_of_a_problem_have_dates_if_they_are_a_day_apart(self) -> None:
+        scripted = ScriptedCluster(shards=0)
+        from_ms = 1_765_000_000_000 - 2 * DAY_MS
+        for to_ms, expected in (
+            (from_ms + DAY_MS - 1_000, "from 05:46:40 UTC until 05:46:39 UTC."),
+            (from_ms + DAY_MS, "from 2025-12-04 05:46:40 UTC until 2025-12-05 05:46:40 UTC."),
+            (None, "from 2025-12-04 05:46:40 UTC until now."),
+        ):
+            problem = Problem("writes-lost", key="", node=2, shard=7, from_ms=from_ms, to_ms=to_ms, position=START)
+            self.assertIn(expected, past_advice(scripted.folds.cluster, "writes-lost", [problem], []).text)
 
     def test_a_command_shows_the_events_of_the_subjects_around_the_beginning(self) -> None:
         self.assertEqual(

@@ -12,13 +12,13 @@ from vizd.cli.event_text import TYPE_LABELS
 from vizd.cli.incident_text import impact_texts, silence_text
 from vizd.cli.table_text import next_steps, watched_note
 from vizd.cli.text import escape_unprintable
-from vizd.cli.times import TIME_OF_DAY
+from vizd.cli.times import DATE, TIME_OF_DAY
 from vizd.cli.top.lines import INDENT, STYLES, list_item, more_line, paragraph, symbol, titled, with_dots
 from vizd.cli.top.model import Model
 from vizd.cli.top.verdict import verdict_of
 from vizd.client.incidents import Impact
 from vizd.client.timestamps import time_text
-from vizd.util.time_units import two_units_text
+from vizd.util.time_units import DAY_MS, two_units_text
 
 __all__ = [
     "advice_lines",
@@ -140,10 +140,20 @@ def step_lines(model: Model, width: int) -> list[Text]:
     incident = model.worst_incident
     if incident is None:
         return []
+    steps = incident["steps"]
+    has_dates = bool(steps) and steps[-1]["at_ms"] - steps[0]["at_ms"] >= DAY_MS
     lines = []
-    for step in incident["steps"]:
+    previous_date = ""
+    for step in steps:
         style = "dim" if step["over"] else ""
-        lines += list_item(time_text(step["at_ms"])[_TIME_WITH_TENTHS], step["text"], width, style)
+        instant = time_text(step["at_ms"])
+        date, time = instant[DATE], instant[_TIME_WITH_TENTHS]
+        if has_dates and date != previous_date:
+            # A date in a line of its own could be all that a small screen shows of the steps.
+            lines += list_item(date, f"{time} {step['text']}", width, style)
+        else:
+            lines += list_item(time, step["text"], width, style)
+        previous_date = date
     for change in incident["changes"]:
         # The bullet is as wide as the time of a step.
         lines += list_item("changed   ", change["text"], width)

@@ -1,8 +1,8 @@
 /** The numbered steps of an incident. A click on a step goes to it, and pointing at it marks it in the plots. */
 import { colourOf } from "../data/stake.js";
 import { stepText } from "../events/subject.js";
-import { formatTenths } from "../text/clocks.js";
-import { formatExactDuration } from "../text/numbers.js";
+import { formatDate, formatTenths } from "../text/clocks.js";
+import { DAY_MS, formatExactDuration } from "../text/numbers.js";
 import {
   add,
   element,
@@ -45,10 +45,17 @@ export class Steps {
     // While live, `instant` is undefined, so no step is the current one, and none is later.
     const { instant } = page.time;
     const current = page.step ?? incident.steps.findLast((step) => step.at_ms <= instant);
-    showEach(this.list, shown, this.#createRow.bind(this), (row, { step, number }) => {
-      const [badge, button, text, events] = row.children;
+    const spanMs = incident.steps.at(-1)?.at_ms - incident.steps[0]?.at_ms;
+    const hasDates = !isNarrow && spanMs >= DAY_MS;
+    showEach(this.list, shown, this.#createRow.bind(this), (row, { step, number }, index) => {
+      const [date, badge, button, text, events] = row.children;
+      // The heading of the steps has the date of the incident's start.
+      const previousMs = shown[index - 1]?.step.at_ms ?? incident.from_ms;
+      const beginsDay = hasDates && formatDate(step.at_ms) !== formatDate(previousMs);
       const time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
       const isOpen = incident.open && !step.over;
+      setText(date, beginsDay ? formatDate(step.at_ms) : "");
+      setHidden(date, !beginsDay);
       setText(badge, String(number));
       setTexts(button, time);
       setText(text, step.text);
@@ -78,7 +85,13 @@ export class Steps {
     const { page } = this;
     const button = element("button", [element("time")]);
     const events = element("button.more", "Its events");
-    const row = element("li.step", [element("span.number"), button, element("span.text"), events]);
+    const row = element("li.step", [
+      element("span.date"),
+      element("span.number"),
+      button,
+      element("span.text"),
+      events,
+    ]);
     for (const name of ["pointerenter", "focusin"])
       row.addEventListener(name, () => page.pointAtStep(currentItem()?.step));
     for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));

@@ -17,7 +17,7 @@ from vizd.diagnosis.incidents.text.node_advice import (
     node_checks,
 )
 from vizd.diagnosis.incidents.text.report import iso_time
-from vizd.diagnosis.incidents.text.sentences import past_kind, problem_clause, with_times
+from vizd.diagnosis.incidents.text.sentences import past_kind, problem_clause, times_text
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import (
     RULES_BY_NAME,
@@ -115,13 +115,12 @@ class _RuleAdvice(NamedTuple):
 
 def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvice:
     """Return a check for each of the first rules of some problems, and its action if its condition still holds."""
-    labels = cluster.members.labels
     advice = _RuleAdvice(against_data_loss=[], actions=[], checks=[])
     for rule, of_rule in group_by_rule(problems)[:_MAX_ADVICE]:
         current = [problem for problem in of_rule if _is_current(cluster, problem)]
         if current:
             actions = advice.against_data_loss if rule.traits.may_lose_data else advice.actions
-            actions.append(Advice(_fill_in(rule.advice.action, current, labels)))
+            actions.append(Advice(_fill_in(cluster, rule.advice.action, current)))
         advice.checks.append(_rule_check(cluster, rule, of_rule))
     return advice
 
@@ -166,19 +165,24 @@ def _usable_guidance(cluster: Cluster, rule: type[Rule]) -> Guidance:
     return _TERMS_GUIDANCE if are_all_watched else rule.advice
 
 
-def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
+def _fill_in(cluster: Cluster, template: str, problems: Sequence[Problem]) -> str:
     """Fill in a template of ``Guidance`` for some problems of one rule."""
     ends_ms = [problem.to_ms for problem in problems if problem.to_ms is not None]
+    have_ended = len(ends_ms) == len(problems)
+    since_ms = start_of(problems)
     # The end is rounded up, so that the time includes all of the problem.
-    until = with_times("{since}", [max(ends_ms) + 999]) if len(ends_ms) == len(problems) else "now"
-    return problem_clause(with_times(template.replace("{until}", until), [start_of(problems)]), problems, labels)
+    until_ms = max(ends_ms) + 999 if have_ended else cluster.time.now_ms
+    since = times_text([since_ms], others_ms=[until_ms] if "{until}" in template else [])
+    until = times_text([until_ms], others_ms=[since_ms]) if have_ended else "now"
+    template = template.replace("{since}", since).replace("{until}", until)
+    return problem_clause(template, problems, cluster.members.labels)
 
 
 def _rule_check(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem]) -> Advice:
     """Return where to look for the cause of some problems of one rule."""
     labels = cluster.members.labels
     guidance = _usable_guidance(cluster, rule)
-    text = _fill_in(guidance.check, problems, labels)
+    text = _fill_in(cluster, guidance.check, problems)
     if not guidance.event_types:
         return Advice(text)
     return Advice(text, _history_command(guidance.event_types, problems, labels))

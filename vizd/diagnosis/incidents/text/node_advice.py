@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from vizd.diagnosis.incidents.incident import Advice
 from vizd.diagnosis.incidents.text.affected import AffectedShards
-from vizd.diagnosis.incidents.text.sentences import with_times
+from vizd.diagnosis.incidents.text.sentences import times_text
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import CAUSES, RULES_BY_NAME
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -205,7 +205,8 @@ def _failure_check(cluster: Cluster, absences: Sequence[Absence]) -> Advice:
 def logs_text(labels: Labels, absences: Sequence[Absence], *, is_network: bool) -> str:
     """Return which logs to read, and around which times."""
     kind = PARTITIONED if is_network else UNREACHABLE
-    template = with_times(_RULES_BY_KIND[kind].advice.check, [absence.failed_ms for absence in absences])
+    since = times_text([absence.failed_ms for absence in absences])
+    template = _RULES_BY_KIND[kind].advice.check.replace("{since}", since)
     return labels.clause(template, {absence.node for absence in absences})
 
 

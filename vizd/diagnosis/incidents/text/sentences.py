@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 from functools import lru_cache
 from itertools import pairwise
 
+from vizd.diagnosis.incidents.text.report import iso_time
 from vizd.diagnosis.incidents.tracking.absence import BACK, NEW_PROCESS, SUSPECTED, Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem, nodes_of, shards_of
 from vizd.diagnosis.verdicts.labels import Labels
@@ -16,6 +17,7 @@ from vizd.diagnosis.verdicts.nodes.partitions import Link, Sides, find_sides
 from vizd.diagnosis.verdicts.phrases import inflected, joined, shards_text
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 from vizd.eventlog.marks import CLOSED, SILENT
+from vizd.util.time_units import DAY_MS
 
 __all__ = [
     "absence_clause",
@@ -25,7 +27,7 @@ __all__ = [
     "problem_clause",
     "sides_of",
     "subjects_clause",
-    "with_times",
+    "times_text",
 ]
 
 _RESTARTED = "restarted"
@@ -100,12 +102,18 @@ def subjects_clause(
     return inflected(template, count).format_map(values | subjects)
 
 
-def with_times(template: str, times_ms: Collection[int]) -> str:
-    """Replace ``{since}`` with a text such as "14:31:58 and 14:32:23 UTC"; of many times, the first and the last."""
+def times_text(times_ms: Collection[int], *, others_ms: Collection[int] = ()) -> str:
+    """Return a text such as "14:31:58 and 14:32:23 UTC"; of many times, the first and the last.
+
+    :param others_ms: the other times of the sentence. If all of them span a day or more, each time has its date.
+    """
+    all_seconds = [time_ms // 1_000 for time_ms in (*times_ms, *others_ms)]
+    span_ms = (max(all_seconds) - min(all_seconds)) * 1_000
     seconds = sorted({time_ms // 1_000 for time_ms in times_ms})
-    times = [f"{second // 3_600 % 24:02}:{second // 60 % 60:02}:{second % 60:02}" for second in seconds]
+    instants = [iso_time(second * 1_000).removesuffix("Z").split("T") for second in seconds]
+    times = [f"{date} {clock}" if span_ms >= DAY_MS else clock for date, clock in instants]
     text = f"{times[0]} to {times[-1]}" if len(times) > _MAX_TIMES else joined(times)
-    return template.replace("{since}", f"{text} UTC")
+    return f"{text} UTC"
 
 
 def past_kind(absence: Absence) -> str:
