@@ -1,10 +1,12 @@
 """Tests of ``vizd.client.api`` with a daemon, and with servers that are not a daemon."""
 
 import asyncio
+import contextlib
 import json
 import socket
+import ssl
+import threading
 from collections.abc import Awaitable, Callable
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +14,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.certificates import Authority
 from tests.support.events.protobuf import fsyncs
+from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import serve_once
@@ -109,6 +112,29 @@ class ApiTests(TestCase):
         without_tls = self.error_of(daemon.http_port, lambda api: api.stats())
         self.assertRegex(str(without_tls), "if the daemon uses TLS, use https://")
 
+    def test_a_server_with_tls_1_3_that_requires_a_client_certificate_is_a_daemon_error(self) -> None:
+        authority = Authority(Path(self.mktemp()).absolute())
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(*authority.signed("127.0.0.1"))
+        tls.minimum_version = ssl.TLSVersion.TLSv1_3
+        tls.verify_mode = ssl.CERT_REQUIRED
+        server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        has_failed = threading.Event()
+        self.addCleanup(has_failed.set)
+
+        def refuse() -> None:
+            connection, _ = server.accept()
+            with tls.wrap_socket(connection, server_side=True, do_handshake_on_connect=False) as client:
+                with contextlib.suppress(ssl.SSLError):
+                    client.do_handshake()
+                # If it closed now, the client could get a reset before the alert.
+                has_failed.wait(TIMEOUT_S)
+
+        threading.Thread(target=refuse, daemon=True).start()
+        error = self.error_of(server.getsockname()[1], Api.stats, scheme="https", ca=authority.path)
+        self.assertRegex(str(error), "^https://127.0.0.1:.*: the server requires a client certificate")
+        self.assertFalse(error.retryable)
+
     def test_an_error_contains_the_message_of_the_daemon(self) -> None:
         daemon = self.daemon()
         wrong = self.error_of(daemon.http_port, lambda api: api.state(types=["walrus"]))
@@ -203,7 +229,7 @@ class ApiTests(TestCase):
                 is_ready = asyncio.Event()
 
                 async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-                    with closing(writer):
+                    with contextlib.closing(writer):
                         if b"/health" not in await reader.readuntil(b"\r\n\r\n"):
                             await is_ready.wait()
                             writer.write(b"HTTP/1.0 200 OK\r\n\r\nfile")
@@ -266,6 +292,12 @@ class ApiTests(TestCase):
             "http://user:secret\u2100@127.0.0.1:1",
         ):
             self.assertNotIn("secret", str(self.assertRaises(ValueError, Api, wrong)))
+
+    def test_a_url_that_only_httpx_refuses_is_a_value_error_too(self) -> None:
+        with self.assertRaisesRegex(ValueError, "^'http://127.0.0.01:9090': the URL is invalid: .*IPv4"):
+            Api("http://127.0.0.01:9090")
+        with self.assertRaisesRegex(ValueError, "the URL is invalid: .*too long"):
+            self.ask(reserved_port(), lambda api: api.state(nodes=range(100_000)))
 
     def test_an_invalid_address_is_rejected_immediately(self) -> None:
         for wrong in ("127.0.0.1:9090", "ftp://localhost", "http://", "http://a:b", "http://user:secret@localhost"):

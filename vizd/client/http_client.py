@@ -51,7 +51,7 @@ class HttpClient:
         :param max_answer_bytes: the limit for an answer that is read as a whole.
         :param max_line_bytes: the limit for a line in ``get_items``.
         :param on_wait: is called each time the daemon is found alive while a costly request gets no data.
-        :raises ValueError: the CA file of ``address`` is invalid.
+        :raises ValueError: the URL or the CA file of ``address`` is invalid.
         """
         self._address = address
         self._timeout_s = timeout_s
@@ -60,8 +60,10 @@ class HttpClient:
         self._max_line_bytes = max_line_bytes
         # For http the context is never used. Without one, httpx would take the time to load all authorities.
         tls = address.tls() or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        # Proxies from the environment are not used, because they could read the token.
-        self._http = httpx.AsyncClient(base_url=address.url, verify=tls, timeout=timeout_s, trust_env=False)
+        # ``Address`` does not make the checks of httpx, because a WebSocket client can use some of these URLs.
+        with _refusing_invalid_url(address.url):
+            # Proxies from the environment are not used, because they could read the token.
+            self._http = httpx.AsyncClient(base_url=address.url, verify=tls, timeout=timeout_s, trust_env=False)
 
     async def close(self) -> None:
         """Close all connections."""
@@ -119,6 +121,7 @@ class HttpClient:
 
         :param other_status: one beside 200 that is not raised as a refusal.
         :param accept: the media type to ask for.
+        :raises ValueError: the path or the query is too long, or has a control character.
         :raises DaemonError: the request has failed, also while the caller reads the body.
         """
         url = self.url(path)
@@ -130,7 +133,8 @@ class HttpClient:
         timeout = (
             httpx.Timeout(self._timeout_s, read=max(MAX_WAIT_S, self._timeout_s)) if is_costly else self._http.timeout
         )
-        request = self._http.build_request("GET", path, params=query, headers=headers, timeout=timeout)
+        with _refusing_invalid_url(url):
+            request = self._http.build_request("GET", path, params=query, headers=headers, timeout=timeout)
         try:
             async with self._while_daemon_lives(is_costly):
                 with _explaining_closed_loop():
@@ -141,6 +145,9 @@ class HttpClient:
                 yield response, pieces
         except httpx.HTTPError as error:
             raise self._request_error(url, error) from None
+        # httpcore wraps the errors of TLS only during the handshake.
+        except ssl.SSLError as error:
+            raise _late_tls_error(url, error) from None
 
     async def _read_pieces(self, response: httpx.Response, is_costly: bool) -> AsyncGenerator[bytes, None]:
         pieces = response.aiter_bytes()
@@ -206,6 +213,24 @@ class HttpClient:
             elif "without sending a response" in reason:
                 reason += f"; {GRPC_PORT_ADVICE}"
         return DaemonError(f"{url}: {reason}", retryable=True)
+
+
+def _late_tls_error(url: str, error: ssl.SSLError) -> DaemonError:
+    """Return the error for a failure after the handshake. With TLS 1.3, a server refuses a client only then."""
+    text = system_error_text(error)
+    if "certificate required" in text:
+        advice = "this client can't present one, so use an address that needs none"
+        return DaemonError(f"{url}: the server requires a client certificate; {advice} ({text})")
+    return DaemonError(f"{url}: the TLS connection has failed: {text}", retryable=True)
+
+
+@contextmanager
+def _refusing_invalid_url(url: str) -> Iterator[None]:
+    """Raise ``ValueError`` for a URL that httpx refuses, as ``Address`` does for other invalid ones."""
+    try:
+        yield
+    except httpx.InvalidURL as error:
+        raise ValueError(f"{url!r}: the URL is invalid: {error}") from None
 
 
 @contextmanager
