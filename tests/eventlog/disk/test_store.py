@@ -12,6 +12,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from vizd.eventlog.disk import store as store_module
 from vizd.eventlog.disk.store import SCHEMA, Store
 from vizd.eventlog.interfaces import UnusableDirectory
 
@@ -59,6 +60,14 @@ class StoreTests(SynchronousTestCase):
     def test_a_second_daemon_is_refused(self) -> None:
         self.open()
         self.assertIn("another daemon uses", self.refusal())
+
+    def test_a_database_that_another_program_has_locked_names_that_as_the_cause(self) -> None:
+        self.patch(store_module, "BUSY_S", 0.01)
+        Store(self.directory).close()
+        with contextlib.closing(sqlite3.connect(self.directory / "log.sqlite3")) as other:
+            other.execute("BEGIN IMMEDIATE")
+            self.assertRegex(self.refusal(), "log.sqlite3 is locked by another program: end that program$")
+        self.open()
 
     def test_a_filesystem_without_locks_is_not_reported_as_a_second_daemon(self) -> None:
         def fail(descriptor: int, operation: int) -> None:

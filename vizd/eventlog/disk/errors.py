@@ -7,7 +7,7 @@ true.
 
 import sqlite3
 
-__all__ = ["SQLITE_ERRORS", "is_damage", "is_environment_error"]
+__all__ = ["SQLITE_ERRORS", "is_damage", "is_environment_error", "is_locked"]
 
 SQLITE_ERRORS = (sqlite3.Error, UnicodeDecodeError)
 """What a call of SQLite can raise. Its message can quote damaged text, which Python then fails to decode."""
@@ -36,6 +36,11 @@ def is_environment_error(error: BaseException) -> bool:
     Some errors are neither this nor a proof of damage, such as "no such table".
     """
     return isinstance(error, OSError) or _result_code(error) in _ENVIRONMENT_CODES
+
+
+def is_locked(error: BaseException) -> bool:
+    """Return whether another connection to the database has a lock that was needed."""
+    return _result_code(error) == sqlite3.SQLITE_BUSY
 
 
 def _result_code(error: BaseException | None) -> int:

@@ -19,7 +19,7 @@ from pathlib import Path
 from twisted.logger import Logger
 
 from vizd.eventlog.disk.contents import Contents, read_contents
-from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_environment_error
+from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_environment_error, is_locked
 from vizd.eventlog.disk.free_space import FreeSpace
 from vizd.eventlog.disk.repair import Replacement, copy_readable_rows
 from vizd.eventlog.interfaces import EPOCH_BYTES, UnusableDirectory
@@ -190,6 +190,8 @@ class Store:
         try:
             yield
         except (OSError, *SQLITE_ERRORS) as why:
+            if is_locked(why):
+                raise UnusableDirectory(f"{self._path} is locked by another program: end that program") from None
             if is_environment_error(why):
                 problem = f"{self._path} can't be used: {why}; use a writable directory with free space"
                 raise UnusableDirectory(_access_problem(self._directory, str(why)) or problem) from None
