@@ -42,13 +42,17 @@ def wrap(text: str, width: int, indent: int = 0) -> list[str]:
     """
     if width < 2 * indent:
         indent = _NARROW_INDENT
-    words = _WORD.findall(escape_unprintable(text))
-    lines = words[:1]
-    for word in words[1:]:
-        if cell_len(lines[-1] + word) <= width:
+    lines: list[str] = []
+    line_cells = 0
+    for word in _WORD.findall(escape_unprintable(text)):
+        line_cells += cell_len(word)
+        if not lines:
+            lines.append(word)
+        elif line_cells <= width:
             lines[-1] += word
         else:
             lines.append(" " * indent + word.lstrip(" "))
+            line_cells = cell_len(lines[-1])
     return lines
 
 
