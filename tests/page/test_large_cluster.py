@@ -4,7 +4,7 @@ The incident files in ``long_names/`` are of simulated nodes:
 
 - ``partition_eu``: four of ``norikv-prod-eu-0`` to ``-8`` are cut off.
 - ``outage_six``: two of ``norikv-prod-eu-0`` to ``-5`` have died.
-- ``uuid_dead``: one of five nodes whose names are UUIDs has died.
+- ``uuid_dead``: two of five nodes whose names are UUIDs have died.
 - ``zones``: two of six nodes such as ``kv-east-1`` and ``kv-west-1`` are cut off.
 """
 
