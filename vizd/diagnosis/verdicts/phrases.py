@@ -7,9 +7,10 @@ the plural. ``labels`` fills in the nodes.
 import re
 from collections.abc import Collection, Sequence
 
-from vizd.util.time_units import duration_text, exact_duration_text
+from vizd.util.time_units import DAY_MS, duration_text, exact_duration_text
 
 __all__ = [
+    "DAY_MS",
     "MAX_LISTED",
     "all_of",
     "duration_text",

@@ -14,10 +14,9 @@ from vizd.diagnosis.incidents.tracking.absence import BACK, NEW_PROCESS, SUSPECT
 from vizd.diagnosis.incidents.tracking.problem import Problem, nodes_of, shards_of
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.partitions import Link, Sides, find_sides
-from vizd.diagnosis.verdicts.phrases import inflected, joined, shards_text
+from vizd.diagnosis.verdicts.phrases import DAY_MS, inflected, joined, shards_text
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 from vizd.eventlog.marks import CLOSED, SILENT
-from vizd.util.time_units import DAY_MS
 
 __all__ = [
     "absence_clause",
