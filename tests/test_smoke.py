@@ -66,7 +66,9 @@ class SmokeTests(TestCase):
         return ran.output
 
     def test_a_simulated_cluster_reaches_all_clients(self) -> Any:
-        self.daemon.wait_until(lambda: "node-5" in self.vizctl("state"))
+        # The state lists a node as soon as it has connected. The export needs events, which can come a moment later.
+        self.daemon.wait_until(lambda: {"node-1", "node-5"} <= set(self.vizctl("history").split()))
+        self.assertIn("node-5", self.vizctl("state"))
         self.assertIn("node-1", self.vizctl("stats"))
         self.assertIn("events", self.vizctl("history", "--limit", "1"))
         self.assertIn("--force", self.vizctl("export", "--help"))
