@@ -37,11 +37,16 @@ class SecondFaultTests(PageTestCase):
         self.daemon.wait_until(lambda: self.summary()["title"] == "Node 2 died.")
         self.tell(nodes[1], elected(7, 1, term=2))
         self.daemon.wait_until(lambda: self.summary()["shards"]["with_writes"])
+        self.first_node = nodes[1]
         nodes[3].close(0)
         self.tell(nodes[1], event_json("Swim.Confirm", node=3))
 
     def summary(self) -> dict[str, Any]:
         return self.daemon.get("/api/incidents")[1]["summary"]
+
+    def steps(self) -> str:
+        incidents = self.daemon.get("/api/incidents")[1]["incidents"]
+        return " ".join(step["text"] for incident in incidents for step in incident["steps"])
 
     def number_of_step(self, page: Page, text: str) -> str:
         """Wait for the step with this text, and return its number."""
@@ -58,6 +63,22 @@ class SecondFaultTests(PageTestCase):
             return page.text("#shards-note") == f"1 without writes, step{loss}new leaders, step{election}"
 
         page.wait_for("each count has its step", has_right_steps)
+
+    def test_the_count_of_unknown_shards_names_the_step_of_the_fault_and_not_of_the_recovery(self) -> None:
+        self.daemon.wait_until(lambda: "lost its majority" in self.steps())
+        restarted = self.connect(3, "node-3")
+        self.tell(restarted, alive(3), event_json("Wal.Fsync", 3, 7, node=3))
+        self.tell(self.first_node, alive(3), elected(7, 1, term=3))
+        self.daemon.wait_until(lambda: "takes writes again" in self.steps())
+        restarted.close(0)
+        page = self.open("/?window=20s")
+        self.number_of_step(page, "takes writes again")
+
+        def has_right_step() -> bool:
+            loss = self.number_of_step(page, "lost its majority")
+            return page.text("#shards-note").startswith(f"1 not known, step{loss}")
+
+        page.wait_for("the count points at the loss of the majority", has_right_step)
 
     def test_a_warning_is_a_strip_below_the_outage_and_a_click_opens_the_colour_under_it(self) -> None:
         self.daemon.wait_until(lambda: self.summary()["shards"]["without_writes"])
