@@ -182,6 +182,18 @@ test("an open warning is only a strip where it overlaps an outage, whichever beg
   ]);
 });
 
+test("of the warnings that began before an outage, only the newest one has a strip", () => {
+  const all = blocks(open("first", 100), open("second", 200), open("third", 300), outage("outage", 500, 600));
+  assert.deepEqual(patchesOf(all).map(patchText), [
+    "first 100-200",
+    "second 200-300",
+    "third 300-500",
+    "third 600-1000",
+    "outage 500-600",
+    "third 500-600 strip",
+  ]);
+});
+
 test("other blocks cover each other in the order of their starts, but grey ones are at the bottom", () => {
   const all = blocks(incident("chosen", 10, { to_ms: 300 }), open("warning", 200), incident("grey", 250));
   assert.deepEqual(patchesOf(all, "chosen").map(patchText), ["grey 250-260", "chosen 10-300", "warning 200-1000"]);

@@ -29,7 +29,12 @@ export function drawBlocks(context, /** @type {Page} */ page, /** @type {Timelin
   const bottom = top + height - BLOCK_INSET;
   const blockTop = top + BLOCK_INSET;
   const stripTop = bottom - (bottom - blockTop) * STRIP_SHARE;
-  for (const { incident, x, end, isStrip } of patchesOf(blocks, selected)) {
+  // Two patches that meet within a pixel of the screen would show a seam.
+  const pixelRatio = context.getTransform().a;
+  const onPixelEdge = (x) => Math.round(x * pixelRatio) / pixelRatio;
+  for (const patch of patchesOf(blocks, selected)) {
+    const { incident, isStrip } = patch;
+    const [x, end] = [patch.x, patch.end].map(onPixelEdge);
     const y = isStrip ? stripTop : blockTop;
     if (wasOnlyAtRisk(incident)) stripes(context, x, y, end - x, bottom - y);
     else fill(context, theme[colourOf(incident, selected)], x, y, end - x, bottom - y);
@@ -48,8 +53,9 @@ export function drawBlocks(context, /** @type {Page} */ page, /** @type {Timelin
 }
 
 /** `{incident, x, end, isStrip}` of the rectangles that show the blocks. A later one covers the earlier ones. */
-export function patchesOf(blocks, selected) {
+export function patchesOf(wholeBlocks, selected) {
   const colour = (block) => colourOf(block.incident, selected);
+  const blocks = withoutHiddenEnds(wholeBlocks, (block) => colour(block) === "amber");
   const red = blocks.filter((block) => colour(block) === "red");
   const amber = blocks.filter((block) => colour(block) === "amber");
   // Grey blocks must not hide the others.
@@ -57,13 +63,24 @@ export function patchesOf(blocks, selected) {
   const greyFirst = [...blocks.filter(isGrey), ...blocks.filter((block) => !isGrey(block))];
   return greyFirst.flatMap((block) => {
     // An amber block would hide an outage if it were over it, and shine through its stripes if it were under it.
-    if (colour(block) === "amber") return partsBeside(block, red);
-    if (colour(block) === "red") return [block, ...stripsOver(block, amber)];
+    if (colour(block) === "amber") return partsBeside(block, overlapping(block, red));
+    if (colour(block) === "red") return [block, ...stripsOver(block, overlapping(block, amber))];
     return [block];
   });
 }
 
 const hasWidth = ({ x, end }) => x < end;
+const overlapping = ({ x, end }, others) => others.filter((other) => other.x < end && x < other.end);
+
+/**
+ * Cut each amber block where the next one starts. That one is still open, so it covers the rest.
+ * Otherwise each amber block would need two patches for each outage.
+ */
+function withoutHiddenEnds(blocks, isAmber) {
+  const amber = blocks.filter(isAmber);
+  const cuts = new Map(amber.slice(1).map((next, index) => [amber[index], next.x]));
+  return blocks.map((block) => ({ ...block, end: Math.min(block.end, cuts.get(block) ?? Infinity) }));
+}
 
 /** The parts of a block that overlap none of `others`, which are in order from the left. */
 function partsBeside(block, others) {
@@ -76,10 +93,9 @@ function partsBeside(block, others) {
   return [...parts, { ...block, x }].filter(hasWidth);
 }
 
-/** The parts of `others` that overlap a block, as strips. */
+/** The parts of `others` that are within a block, as strips. All of them must overlap it. */
 function stripsOver({ x, end }, others) {
-  const stripOf = (other) => ({ ...other, x: Math.max(x, other.x), end: Math.min(end, other.end), isStrip: true });
-  return others.map(stripOf).filter(hasWidth);
+  return others.map((other) => ({ ...other, x: Math.max(x, other.x), end: Math.min(end, other.end), isStrip: true }));
 }
 
 /** Of the incidents of a button, the one that is visible nearest to the pointer; with a key, the newest one. */
