@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.util.name_hints import name_hint
+from vizd.util.name_hints import mistyped_name, name_hint
 
 NEAREST = "the nearest known one is "
 
@@ -27,3 +27,26 @@ class NameHintTests(SynchronousTestCase):
 
     def test_a_word_for_a_range_is_not_near_a_name_with_another_meaning(self) -> None:
         self.assertEqual(name_hint("start", ("state", "json")), "the known ones are state, json")
+
+
+class MistypedNameTests(SynchronousTestCase):
+    KNOWN = ("from", "to", "at", "types", "nodes", "max_kbps", "TOKEN_FILE", "REDIS_URL", "TLS_CERT")
+
+    def test_case_and_separators_may_differ(self) -> None:
+        for typed, meant in (("To", "to"), ("maxKbps", "max_kbps"), ("TOKENFILE", "TOKEN_FILE")):
+            self.assertEqual(mistyped_name(typed, self.KNOWN), meant)
+
+    def test_one_letter_may_be_missing_added_wrong_or_swapped(self) -> None:
+        for typed in ("node", "odes", "noodes", "nodess", "nides", "ndoes", "nodse", "Node"):
+            self.assertEqual(mistyped_name(typed, self.KNOWN), "nodes")
+
+    def test_other_words_are_no_typing_errors(self) -> None:
+        for typed in ("", "_", "nonce", "format", "token", "mode", "REDIS_HOST", "REDIS_PASSWORD", "TLS_CA"):
+            self.assertIsNone(mistyped_name(typed, self.KNOWN), typed)
+
+    def test_a_short_name_must_have_the_same_letters(self) -> None:
+        for typed in ("t", "ts", "ta", "top"):
+            self.assertIsNone(mistyped_name(typed, self.KNOWN), typed)
+
+    def test_the_same_letters_win_over_an_edit(self) -> None:
+        self.assertEqual(mistyped_name("Node", ("nodes", "node")), "node")
