@@ -1,5 +1,6 @@
 """Tests of the credentials of a publisher, with a server that requires them."""
 
+import codecs
 import os
 import ssl
 import subprocess
@@ -168,7 +169,8 @@ class CredentialsTests(ServerTests):
 
     def test_a_null_byte_at_the_start_is_refused_only_where_grpc_would_see_it(self) -> None:
         cert, key = self.nodes.signed("one")
-        cert.write_bytes(b"\0\0\n" + cert.read_bytes())
+        # Without the mark, null bytes at the start would mean another encoding.
+        cert.write_bytes(codecs.BOM_UTF8 + b"\0\0\n" + cert.read_bytes())
         self.assert_delivers_with(cert, key)
         cert.write_bytes(cert.read_bytes().replace(b" CERTIFICATE", b" TRUSTED CERTIFICATE"))
         self.assertIn("it contains no certificate", self.error_of(self.authority.path, cert, key))

@@ -470,9 +470,9 @@ class InsightConfigTests(TestCase):
             'node-silent: after_s is "5"; use a whole number from 0 to 3600',
         )
 
-    def test_a_file_that_is_too_large_or_not_utf8_is_refused(self) -> None:
+    def test_a_file_that_is_too_large_or_not_text_is_refused(self) -> None:
         self.assertEqual(self.refusal(b" " * 65_537), "it is over 65536 bytes long; use a file of thresholds in JSON")
-        self.assertEqual(self.refusal(b'{"a\xff'), "it is not UTF-8: byte 3 is 0xff; use JSON")
+        self.assertIn("it is not JSON: Expecting value in line 1, column 7", self.refusal(b'{"a": \xff}'))
         self.assertEqual(Config.read({"insight-config": self.written(b"{}" + b" " * 65_534)}, {}).port, 9090)
 
     def test_check_includes_the_file(self) -> None:

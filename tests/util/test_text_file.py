@@ -17,7 +17,7 @@ from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.publisher import Publisher
 from vizd.config.options import Config
 from vizd.diagnosis.findings.thresholds import Thresholds
-from vizd.util.text_file import to_utf8
+from vizd.util.text_file import decode_text
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 
 MARKS = {"utf-8": codecs.BOM_UTF8, "utf-16-le": codecs.BOM_UTF16_LE, "utf-16-be": codecs.BOM_UTF16_BE}
@@ -38,15 +38,16 @@ class TextFiles(SynchronousTestCase):
         path.write_bytes(content)
         return path
 
-    @given(st.text())
+    # No text file has null characters. After the mark of UTF-16, one would complete the mark of UTF-32.
+    @given(st.text(st.characters(codec="utf-8", exclude_characters="\0")))
     def test_any_text_is_the_same_in_each_encoding(self, text: str) -> None:
         for encoding, mark in MARKS.items():
-            self.assertEqual(to_utf8(mark + text.encode(encoding)), text.encode())
+            self.assertEqual(decode_text(mark + text.encode(encoding)), text)
 
     @given(st.binary())
     def test_any_content_is_accepted(self, content: bytes) -> None:
         for mark in (b"", *MARKS.values()):
-            self.assertIsInstance(to_utf8(mark + content), bytes)
+            self.assertIsInstance(decode_text(mark + content), str)
 
     def test_tokens_are_read_by_the_daemon_and_its_clients(self) -> None:
         for content in (*saved("one\ntwo\n"), b"one\rtwo\r"):

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes, Pub
 from cryptography.x509.oid import NameOID, PublicKeyAlgorithmOID
 from OpenSSL import SSL
 
-from vizd.util.text_file import describe_read_error, to_utf8
+from vizd.util.text_file import decode_text, describe_read_error
 
 __all__ = [
     "certificates_pem",
@@ -43,7 +43,7 @@ _KIND_ADVICE = "use RSA, or ECDSA on P-256 or P-384"
 _KEY_ADVICE = "use a file with a private key in PEM format, without a passphrase"
 _GRPC_CURVES = (ec.SECP256R1, ec.SECP384R1)
 """The elliptic curves with which nodes can connect over gRPC: P-256 and P-384."""
-_TRUSTED_CERTIFICATE = re.compile(rb"-----BEGIN TRUSTED CERTIFICATE-----[^-]*-----END TRUSTED CERTIFICATE-----")
+_TRUSTED_CERTIFICATE = re.compile(r"-----BEGIN TRUSTED CERTIFICATE-----[^-]*-----END TRUSTED CERTIFICATE-----")
 """OpenSSL's own form of a certificate with trust settings. gRPC reads it, but ``cryptography`` skips it."""
 
 
@@ -55,10 +55,10 @@ def read_certificates(path: Path) -> list[x509.Certificate]:
     return parse_certificates(_read_pem(path, _CERTIFICATE_ADVICE))
 
 
-def parse_certificates(content: bytes) -> list[x509.Certificate]:
-    """The same as ``read_certificates``, for the content of a file in UTF-8."""
+def parse_certificates(text: str) -> list[x509.Certificate]:
+    """The same as ``read_certificates``, for the text of a file."""
     try:
-        return x509.load_pem_x509_certificates(content)
+        return x509.load_pem_x509_certificates(text.encode())
     except (ValueError, x509.InvalidVersion):
         raise ValueError(f"it contains no certificate, or a damaged one; {_CERTIFICATE_ADVICE}") from None
 
@@ -72,10 +72,10 @@ def read_key(path: Path) -> PrivateKeyTypes:
     return parse_key(_read_pem(path, _KEY_ADVICE))
 
 
-def parse_key(content: bytes) -> PrivateKeyTypes:
-    """The same as ``read_key``, for the content of a file in UTF-8."""
+def parse_key(text: str) -> PrivateKeyTypes:
+    """The same as ``read_key``, for the text of a file."""
     try:
-        return serialization.load_pem_private_key(content, password=None)
+        return serialization.load_pem_private_key(text.encode(), password=None)
     except TypeError:
         raise ValueError(f"the key is protected by a passphrase; {_KEY_ADVICE}") from None
     except Exception:
@@ -91,10 +91,10 @@ def certificates_pem(path: Path) -> bytes:
     return standard_certificates(_read_pem(path, _CERTIFICATE_ADVICE))
 
 
-def standard_certificates(content: bytes) -> bytes:
-    """The same as ``certificates_pem``, for the content of a file in UTF-8."""
-    blocks = [certificate.public_bytes(serialization.Encoding.PEM) for certificate in parse_certificates(content)]
-    blocks += _TRUSTED_CERTIFICATE.findall(content)
+def standard_certificates(text: str) -> bytes:
+    """The same as ``certificates_pem``, for the text of a file."""
+    blocks = [certificate.public_bytes(serialization.Encoding.PEM) for certificate in parse_certificates(text)]
+    blocks += [block.encode() for block in _TRUSTED_CERTIFICATE.findall(text)]
     return b"\n".join(blocks)
 
 
@@ -244,8 +244,8 @@ def _public_key_bytes(key: PublicKeyTypes) -> bytes:
     return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
-def _read_pem(path: Path, advice: str) -> bytes:
-    """Return the content of a file in PEM format, without a byte-order mark, which OpenSSL cannot read.
+def _read_pem(path: Path, advice: str) -> str:
+    """Return the text of a file in PEM format.
 
     :param advice: what to use instead if the file cannot be read.
     :raises ValueError: the file cannot be read; the message contains the reason and ``advice``.
@@ -260,4 +260,4 @@ def _read_pem(path: Path, advice: str) -> bytes:
         raise ValueError(f"it can't be read ({describe_read_error(error)}); {advice}") from None
     if len(content) > MAX_PEM_BYTES:
         raise ValueError(f"it is over {MAX_PEM_BYTES} bytes long; {advice}")
-    return to_utf8(content)
+    return decode_text(content)

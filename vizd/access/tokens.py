@@ -23,7 +23,7 @@ from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.reloader import Reloadable
-from vizd.util.text_file import content_lines, describe_read_error, to_utf8
+from vizd.util.text_file import content_lines, decode_text, describe_read_error
 
 __all__ = ["FailedTokens", "TokenFile"]
 
@@ -196,13 +196,14 @@ def _parse_tokens(content: bytes) -> _Tokens:
     """Return the tokens in the content of a file."""
     if len(content) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
+    text = decode_text(content)
     # An empty file may be half written. In one with only comments, the last token has been revoked.
-    if not to_utf8(content).decode(errors="replace").strip():
+    if not text.strip():
         raise ValueError(_NO_TOKEN)
     digests = set()
     short_lines = []
     heading_lines = []
-    for number, token in enumerate(content_lines(content), start=1):
+    for number, token in enumerate(content_lines(text), start=1):
         if not token:
             continue
         if not _TOKEN.fullmatch(token):

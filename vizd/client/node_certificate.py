@@ -17,7 +17,7 @@ from vizd.access.certificates import (
     parse_key,
     standard_certificates,
 )
-from vizd.util.text_file import describe_read_error, to_utf8
+from vizd.util.text_file import decode_text, describe_read_error
 
 __all__ = ["read_chain_and_key"]
 
@@ -26,15 +26,15 @@ MAX_FILE_BYTES = 16 << 20
 
 
 class _File(NamedTuple):
-    """A file that was read. Its content is in UTF-8."""
+    """A file that was read."""
 
     path: Path
-    content: bytes
+    text: str
 
     @property
     def is_empty(self) -> bool:
         """Whether gRPC would abort the process for an empty key or chain. It reads them only up to a null byte."""
-        return not self.content or self.content.startswith(b"\0")
+        return not self.text or self.text.startswith("\0")
 
 
 def read_chain_and_key(cert: Path, key: Path) -> tuple[bytes, bytes]:
@@ -60,23 +60,23 @@ def _read(path: Path) -> _File:
             raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file in PEM format") from None
         if len(content) > MAX_FILE_BYTES:
             raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; use a file in PEM format")
-    return _File(path, to_utf8(content))
+    return _File(path, decode_text(content))
 
 
 def _chain_and_key(cert: _File, key: _File) -> tuple[bytes, bytes]:
     """:raises ValueError: a file is invalid, or ``key`` does not belong to ``cert``."""
     try:
         with _naming_file(cert.path):
-            certificates = parse_certificates(cert.content)
+            certificates = parse_certificates(cert.text)
         with _naming_file(key.path):
-            private_key = parse_key(key.content)
+            private_key = parse_key(key.text)
             check_key_belongs(private_key, certificates[0], cert.path)
     except ValueError:
         # OpenSSL and gRPC accept a few forms that the daemon refuses for its own files, such as a TRUSTED CERTIFICATE.
         if not (cert.is_empty or key.is_empty) and _openssl_accepts(cert, key):
-            return cert.content, key.content
+            return cert.text.encode(), key.text.encode()
         raise
-    return standard_certificates(cert.content), encode_key(private_key)
+    return standard_certificates(cert.text), encode_key(private_key)
 
 
 @contextmanager
@@ -111,6 +111,6 @@ def _path_for_openssl(file: _File) -> Iterator[Path]:
     if not hasattr(os, "memfd_create"):
         raise OSError("only Linux has files in memory")
     with os.fdopen(os.memfd_create("pem"), "wb") as copy:
-        copy.write(file.content)
+        copy.write(file.text.encode())
         copy.flush()
         yield Path(f"/proc/self/fd/{copy.fileno()}")

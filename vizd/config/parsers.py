@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from vizd.util.text_file import describe_read_error, to_utf8
+from vizd.util.text_file import decode_text, describe_read_error
 
 if TYPE_CHECKING:
     from vizd.diagnosis.findings.thresholds import Thresholds
@@ -152,12 +152,7 @@ def thresholds_file(name: str) -> "Thresholds":
         raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file of thresholds in JSON") from None
     if len(content) > _MAX_THRESHOLDS_BYTES:
         raise ValueError(f"it is over {_MAX_THRESHOLDS_BYTES} bytes long; use a file of thresholds in JSON")
-    content = to_utf8(content)
-    try:
-        text = content.decode()
-    except UnicodeDecodeError as error:
-        raise ValueError(f"it is not UTF-8: byte {error.start} is {content[error.start]:#04x}; use JSON") from None
-    return parse_thresholds(text)
+    return parse_thresholds(decode_text(content))
 
 
 # The remaining parsers return absolute paths, because ``twistd`` may change the working directory.

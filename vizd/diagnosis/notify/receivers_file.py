@@ -8,7 +8,7 @@ from typing import Any
 from vizd.diagnosis.notify.attempt import watch_libraries
 from vizd.diagnosis.notify.plugins import load_plugin
 from vizd.diagnosis.notify.receivers import Receiver
-from vizd.util.text_file import commented_lines
+from vizd.util.text_file import commented_lines, decode_text
 
 __all__ = ["read_all_receivers", "read_receivers"]
 
@@ -71,7 +71,7 @@ def _read_lines(path: Path) -> list[tuple[str, str]]:
         raise ValueError(f"it can't be read ({reason}); use a file with one URL in each line") from None
     if len(content) > _MAX_FILE_BYTES:
         raise ValueError(f"it is over {_MAX_FILE_BYTES} bytes long; use a file with one URL in each line")
-    return commented_lines(content)
+    return commented_lines(decode_text(content))
 
 
 def _comment_mistakes(url: str, comment: str) -> list[str]:
