@@ -62,7 +62,7 @@ ALLOWED_PACKAGES = {
     "client": ("wire", "messages", "events", "access.certificates", "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
     "sim": ("client", "events", "wire", "util.suspend"),
-    "watch": ("client", "events", "wire", "util.set_aside", "util.suspend"),
+    "watch": ("client", "events", "wire", "util.private_file", "util.set_aside", "util.suspend"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
             "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",

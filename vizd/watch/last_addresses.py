@@ -3,15 +3,13 @@
 import asyncio
 import ipaddress
 import logging
-import os
-import shutil
 from collections.abc import Collection, Iterable, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
 import msgspec
 
+from vizd.util.private_file import replace_private_file
 from vizd.util.set_aside import set_aside
 
 __all__ = ["AddressFile", "LastAddresses", "checked_addresses"]
@@ -81,20 +79,8 @@ def _read(path: Path) -> dict[str, list[str]]:
 
 
 def _write(path: Path, content: bytes) -> None:
-    """Replace the file completely or not at all. It keeps its mode."""
-    new_path = path.with_suffix(".new")
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        # One that a crash has left can have another mode.
-        new_path.unlink(missing_ok=True)
-        new_path.touch(mode=0o600)
-        with new_path.open("wb") as file:
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        # There may be no file yet, and not every file system has modes.
-        with suppress(OSError):
-            shutil.copymode(path, new_path)
-        new_path.replace(path)
+        replace_private_file(path, content)
     except OSError as error:
         _log.warning("%s can't be written, so the next start needs DNS: %s", error.filename or path, error.strerror)

@@ -133,7 +133,7 @@ class Notice(msgspec.Struct):
         # ``ENDED`` is no severity, and has no key of its own. It gets that of the highest severity.
         level = min(self.level, CRITICAL)
         identity = [cluster_name, self.id, self.from_ms, level, self.outage.stops, self.may_have_lost_data]
-        # All other keys stay those of earlier releases, whose alerts may be open.
+        # These are added only if they are set: a stored notice must give the key under which its alert is open.
         if self.is_forecast:
             identity.append("forecast")
         if self.setbacks:
@@ -197,7 +197,7 @@ class Notice(msgspec.Struct):
             return
         looping = incident.headline.looping_nodes
         named = (*away, *looping)
-        # The first critical message names these nodes. An older daemon may have sent it.
+        # The first critical message names these nodes. A stored notice may lack the list of them.
         before = dict.fromkeys(named) if self.reported_nodes is None else self.reported_nodes
         returns_s = {node: None if node in away else back_s or now_s for node, back_s in before.items()}
         reported = {}
@@ -288,7 +288,7 @@ def _impact_lines(incident: Incident) -> list[str]:
         impact = []
     # The impact says more than the sentence about the same shards.
     repeated = [about_writes, *impact] if impact and _is_stopped(incident) else impact
-    # The alarms of the daemon itself, and incidents that an older daemon has stored, have ``rest`` only as a whole.
+    # The alarms of the daemon itself, and stored incidents without ``sentences``, have ``rest`` only as a whole.
     sentences = incident.headline.sentences or (incident.rest,)
     rest = " ".join(sentence for sentence in sentences if sentence not in repeated)
     lines = []

@@ -53,8 +53,8 @@ class Stake(msgspec.Struct, frozen=True):
     :ivar shards: how many shards take no writes, or are at risk.
     :ivar stops: how often it was reported that writes have stopped, or that the outage has doubled.
     :ivar is_forecast: it is critical only for a harm that is foreseen.
-    :ivar setbacks: grows when a further node dies or goes missing after it became critical, and at a relapse. It is
-        stored as ``deaths``. An older daemon would drop another field, and a later alert would then reuse an open key.
+    :ivar setbacks: grows when a further node dies or goes missing after it became critical, and at a relapse. Its
+        name in the stored format is ``deaths``.
     """
 
     level: int = 0

@@ -5,7 +5,6 @@ them sends at a time. With the other stores, this daemon is always the sender.
 """
 
 import logging
-import os
 import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
@@ -18,6 +17,7 @@ from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
 
 from vizd.diagnosis.notify.state import is_joinable, join_states
+from vizd.util.private_file import replace_private_file
 from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
@@ -214,23 +214,9 @@ class FileStore(Store):
             set_aside(path, _log)
         self._damaged.clear()
         first, *others = replaceable
-        _write(first, state)
+        replace_private_file(first, state)
         for path in others:
             path.unlink(missing_ok=True)
-
-
-def _write(path: Path, state: bytes) -> None:
-    """Replace a file completely or not at all."""
-    new_path = path.with_suffix(".new")
-    with open(new_path, "wb", opener=_open_private) as file:
-        file.write(state)
-        file.flush()
-        os.fsync(file.fileno())
-    new_path.replace(path)
-
-
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags, 0o600)
 
 
 class _Connection(Protocol):
