@@ -54,12 +54,15 @@ class CommandLineTests(SynchronousTestCase):
         receivers = read_all_receivers(parsed("--notify-file=one", "--notify-file=two").notify_file)
         self.assertEqual(list(map(str, receivers)), ["line 1 of file 1 (JSON)", "line 1 of file 2 (JSON)"])
 
-    def test_another_option_and_an_invalid_earlier_value_are_warnings(self) -> None:
-        config = parsed("--port=1", "--port=2", "--watch=a:b", "--watch=c")
-        self.assertEqual((config.port, len(config.watch)), (2, 1))
-        about_port, about_watch = config.warnings()
-        self.assertEqual(about_port, "--port is given 2 times, and only the last one counts")
-        self.assertIn("only the last --watch counts, because an earlier one is wrong: 'a:b'", about_watch)
+    def test_of_another_option_the_last_value_counts_with_a_warning(self) -> None:
+        config = parsed("--port=1", "--port=2")
+        self.assertEqual(config.port, 2)
+        self.assertEqual(config.warnings(), ["--port is given 2 times, and only the last one counts"])
+
+    def test_an_invalid_earlier_value_is_refused(self) -> None:
+        with self.assertRaises(SystemExit) as raised:
+            parsed("--watch=a:b", "--watch=c")
+        self.assertIn("--watch is given 2 times, and one is wrong: 'a:b'", str(raised.exception))
 
     def test_a_tilde_is_the_home_directory_unless_a_folder_of_that_name_has_data(self) -> None:
         Path("~/vizd").mkdir(parents=True)

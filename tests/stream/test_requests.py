@@ -81,9 +81,10 @@ class WellFormedTests(SynchronousTestCase):
         sent = {"type": "history", "from_ms": 1765000000, "to_ms": 1765000001.123}
         self.assert_reads(sent, HistoryMessage(1765000000000, 1765000001123))
 
-    def test_a_range_that_only_the_conversion_of_seconds_reverses_is_empty(self) -> None:
-        sent = {"type": "history", "from_ms": 1765000000, "to_ms": 10**10}
-        self.assert_reads(sent, HistoryMessage(1765000000000, 1765000000000))
+    def test_a_range_that_only_the_conversion_of_seconds_reverses_is_refused(self) -> None:
+        sent = msgpack.packb({"type": "history", "from_ms": 1765000000, "to_ms": 10**10})
+        error = self.assertRaises(InvalidMessage, parse_message, sent, True)
+        self.assertIn("from_ms 1765000000000 is after to_ms 10000000000", str(error))
 
     def test_unknown_keys_are_ignored(self) -> None:
         self.assert_reads({"type": "ping", "id": 7, "nodes": "x"}, PingMessage())

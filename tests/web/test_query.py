@@ -124,7 +124,7 @@ class QueryTests(SynchronousTestCase):
     def test_a_time_with_ten_digits_is_in_seconds(self) -> None:
         self.assertEqual(query("from=1765000000&to=1765000000001").range_ms(), (1_765_000_000_000, 1_765_000_000_001))
         self.assertEqual(query("from=999999999&to=10000000000").range_ms(), (999_999_999, 10_000_000_000))
-        self.assertEqual(query("from=1765000001&to=1765000000000").range_ms(), (1_765_000_001_000,) * 2)
+        self.assertRaises(InvalidParameter, query("from=1765000001&to=1765000000000").range_ms)
         self.assertRaises(InvalidParameter, query("from=1765000001&to=1765000000").range_ms)
 
     def test_repeated_lists_are_joined(self) -> None:

@@ -346,18 +346,13 @@ class SiteTests(SynchronousTestCase):
             self.assertEqual((answer.status, answer.json["error"]["code"]), (400, "parameter"))
             self.assertIn(f"over {MAX_PARAMETERS} parameters", answer.json["error"]["message"])
 
-    def test_many_invalid_escapes_do_not_change_the_answer(self) -> None:
+    def test_too_many_invalid_escapes_are_400(self) -> None:
         self.assertEqual(self.browser.get("/api/stats?a=" + "%2C" * 10_000 + "%" * MAX_INVALID_ESCAPES).status, 200)
-        many = "%" * 10 * MAX_INVALID_ESCAPES
-        self.assertEqual(self.browser.get(f"/{many}").status, 404)
-
-        class Echo(Endpoint):
-            def get(self, request: Request) -> bytes:
-                return request.args[b"b"][0]
-
-        self.root.add_endpoint("/echo", Echo(self.admission))
-        answer = self.browser.get(f"/echo?a={many}&b=1%2C2")
-        self.assertEqual((answer.status, answer.body), (200, b"1,2"))
+        too_many = "%" * (MAX_INVALID_ESCAPES + 1)
+        for target in f"/api/stats?a={too_many}", f"/{too_many}", f"/api/stats{too_many}", f"/unknown{too_many}":
+            answer = self.browser.get(target)
+            self.assertEqual((answer.status, answer.json["error"]["code"]), (400, "parameter"))
+            self.assertIn("write a percent sign as %25", answer.json["error"]["message"])
 
     def test_data_that_is_not_http_is_answered_with_400_and_the_connection_is_closed(self) -> None:
         for raw in (b"hello\r\n\r\n", b"\x16\x03\x01\x02\x00\x01\r\n\r\n", b"GET / HTTP/9\r\n\r\n", b"GET\r\n\r\n"):

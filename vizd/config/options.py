@@ -406,7 +406,10 @@ class Config:
 
 
 def _add_repetitions(values: dict[str, Any], given: _Given) -> tuple[str, ...]:
-    """Add the earlier texts of repeated options to ``values``, in place. Return a warning for each that is ignored."""
+    """Add the earlier texts of repeated options to ``values``, in place. Return a warning for each that is ignored.
+
+    :raises ConfigError: a text of an option whose repetitions add up is invalid.
+    """
     warnings = []
     for option in OPTIONS:
         texts = given.get(option.name, ())
@@ -418,8 +421,7 @@ def _add_repetitions(values: dict[str, Any], given: _Given) -> tuple[str, ...]:
         try:
             values[option.attribute] = option.parse_all(texts)
         except ValueError as error:
-            # It is no error, because release 1.0.0 starts with such a command line.
-            warnings.append(f"only the last --{option.name} counts, because an earlier one is wrong: {error}")
+            raise ConfigError(f"--{option.name} is given {len(texts)} times, and one is wrong: {error}") from None
     return tuple(warnings)
 
 

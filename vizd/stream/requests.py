@@ -202,10 +202,7 @@ def _checked_history(message: HistoryMessage) -> HistoryMessage:
     from_ms = _checked_ms("from_ms", message.from_ms)
     to_ms = _checked_ms("to_ms", message.to_ms)
     if from_ms > to_ms:
-        if message.from_ms > message.to_ms:
-            raise InvalidMessage("invalid", f"history: from_ms {from_ms} is after to_ms {to_ms}")
-        # Only the conversion of seconds has reversed the range. Older versions accepted it, so it is empty.
-        to_ms = from_ms
+        raise InvalidMessage("invalid", f"history: from_ms {from_ms} is after to_ms {to_ms}")
     if message.speed is not None and not 0 < message.speed < math.inf:
         raise InvalidMessage("invalid", f"history: speed is {message.speed}: use a number above 0, 1 for real time")
     return msgspec.structs.replace(message, from_ms=from_ms, to_ms=to_ms)

@@ -15,7 +15,7 @@ from vizd.access.forwarded import Client, find_client
 from vizd.schema.openapi import Access
 from vizd.util.debug_lines import DEBUG_FILTER
 from vizd.web.admission import Admission, Refused, is_loopback
-from vizd.web.http_channel import MAX_PARAMETERS, set_common_headers
+from vizd.web.http_channel import set_common_headers
 from vizd.web.log_text import host_of, without_quoted
 from vizd.web.query import InvalidParameter
 from vizd.web.request_headers import header, headers, is_websocket, list_header
@@ -177,8 +177,9 @@ class Endpoint(Resource):
         if self._access is Access.PROTECTED:
             self._admission.check_rate(self.client_of(request).address)
         # A page can read this refusal only if its preflight request has passed.
-        if getattr(request, "has_too_many_parameters", False) and request.method != b"OPTIONS":
-            raise Refused(400, "parameter", f"over {MAX_PARAMETERS} parameters: use fewer, and join lists with commas")
+        problem = getattr(request, "target_problem", None)
+        if problem is not None and request.method != b"OPTIONS":
+            raise Refused(400, "parameter", problem)
 
     def _check_origin(self, request: Request, host: str | None) -> None:
         """Check the Origin header, and set the CORS headers that let a page of an allowed origin read the answer."""

@@ -50,8 +50,7 @@ MAX_HEADER_BYTES = 128 * 1024
 MAX_PARAMETERS = 1_100
 """The number of parameters in a query. Each one takes time to parse. axios sends a list of 1,024 shards as so many."""
 MAX_INVALID_ESCAPES = 1_024
-"""An invalid escape is a ``%`` without two hexadecimal digits after it. Twisted needs 0.1 s to parse 128 KiB of them,
-so those beyond this number are replaced by ``^``. No valid path or value has either, so the answer is the same."""
+"""An invalid escape is a ``%`` without two hexadecimal digits after it. 128 KiB of them take 0.1 s to parse."""
 REQUESTS_PER_ITERATION = 16
 """How many requests of all connections start in one reactor iteration. So many small answers take about 5 ms."""
 SPARE_CONNECTIONS = 256
@@ -62,6 +61,7 @@ _logger = Logger("vizd.site", observer=DEBUG_FILTER)
 _TLS_HANDSHAKE = b"\x16"
 """The first byte of a client that uses TLS."""
 _INVALID_ESCAPE = re.compile(rb"%(?![0-9A-Fa-f]{2})")
+_QUERY_OR_ESCAPE = re.compile(rb"[?%]")
 _ABSOLUTE_TARGET = re.compile(rb"https?://(?P<host>[^/?#]*)(?P<path>[^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
 """The form of a request target that clients of HTTP proxies send."""
 
@@ -280,12 +280,12 @@ class BoundedRequest(Request):
 
     Its body and cookies are discarded, because no endpoint uses them.
 
-    :ivar has_too_many_parameters: its query was removed unparsed. ``Endpoint`` refuses such a request.
+    :ivar target_problem: why its target was not parsed; ``None`` if it was. ``Endpoint`` refuses such a request.
     :ivar received_s: when it was complete, by ``time.monotonic``.
     :ivar route: the path of its endpoint, with placeholders such as ``{id}``. ``Root`` sets it.
     """
 
-    has_too_many_parameters = False
+    target_problem: str | None = None
     received_s = 0.0
     route = "an unknown path"
     # Twisted replaces it by ``None`` when the request has ended.
@@ -304,16 +304,14 @@ class BoundedRequest(Request):
     def requestReceived(self, command: bytes, path: bytes, version: bytes) -> None:
         """Make the target safe to parse, and start the request when it is its turn."""
         self.received_s = time.monotonic()
-        path = _limit_invalid_escapes(path)
         absolute = _ABSOLUTE_TARGET.fullmatch(path)
         if absolute:
             # Its host replaces the Host header (RFC 9112, 3.2.2).
             self.requestHeaders.setRawHeaders(b"Host", [absolute["host"]])
             path = b"/" + absolute["path"].removeprefix(b"/")
-        separator_count = path.count(b"&") + path.count(b";")
-        if separator_count >= MAX_PARAMETERS:
-            self.has_too_many_parameters = True
-            path, _, _ = path.partition(b"?")
+        self.target_problem = _target_problem(path)
+        if self.target_problem is not None:
+            path = _QUERY_OR_ESCAPE.split(path, maxsplit=1)[0]
         self.channel.site.request_limit.call_when_allowed(lambda: self._start_processing(command, path, version))
 
     def _handleStar(self) -> None:
@@ -364,11 +362,12 @@ class BoundedRequest(Request):
             super().requestReceived(command, path, version)
 
 
-def _limit_invalid_escapes(target: bytes) -> bytes:
-    """Return the request target with ``^`` for all invalid escapes after the first ``MAX_INVALID_ESCAPES``."""
+def _target_problem(target: bytes) -> str | None:
+    """Return why a request target would take too long to parse, and what would be right; ``None`` if it would not."""
+    separator_count = target.count(b"&") + target.count(b";")
+    if separator_count >= MAX_PARAMETERS:
+        return f"over {MAX_PARAMETERS} parameters: use fewer, and join lists with commas"
     excess_escapes = islice(_INVALID_ESCAPE.finditer(target), MAX_INVALID_ESCAPES, None)
-    first_excess = next(excess_escapes, None)
-    if first_excess is None:
-        return target
-    start = first_excess.start()
-    return target[:start] + _INVALID_ESCAPE.sub(b"^", target[start:])
+    if any(excess_escapes):
+        return f"the URL has over {MAX_INVALID_ESCAPES} invalid escapes: write a percent sign as %25"
+    return None

@@ -7,7 +7,6 @@ Unknown parameters are ignored, like unknown keys of messages, so that a newer c
 
 import re
 from collections.abc import Mapping, Sequence
-from decimal import Decimal
 from typing import Any, TypeVar
 
 from vizd.events.selection import TYPES_ITEMS, parse_id, split_list
@@ -189,9 +188,6 @@ def _ids(name: str, description: str) -> Parameter[list[int]]:
 AT = instant("at", "a time in the future means now")
 FROM = instant("from", "not after `to`")
 TO = instant("to", "not part of the range")
-# The same two without the conversion of seconds.
-_FROM_AS_GIVEN = Parameter("from", NUMBER, "", lambda text: Decimal(text or 0))
-_TO_AS_GIVEN = Parameter("to", NUMBER, "", lambda text: Decimal(text or 0))
 
 NODES = _ids("nodes", "only events about these nodes")
 SHARDS = _ids("shards", "only events of these shards, and events without a shard")
@@ -254,11 +250,6 @@ class Query:
         to_ms = self[TO]
         if from_ms is None or to_ms is None or from_ms <= to_ms:
             return from_ms, to_ms
-
-        # Older versions read every number as milliseconds. A request that they accepted must not become an error, so
-        # its range is empty if only the conversion of seconds has put `from` after `to`.
-        if self[_FROM_AS_GIVEN] <= self[_TO_AS_GIVEN]:
-            return from_ms, from_ms
         raise InvalidParameter(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
 
     def filter(self) -> Filter:
