@@ -61,6 +61,20 @@ class StoreTests(SynchronousTestCase):
         self.open()
         self.assertIn("another daemon uses", self.refusal())
 
+    def test_a_second_daemon_is_refused_after_the_lock_file_was_deleted(self) -> None:
+        first = Store(self.directory)
+        (self.directory / "lock").unlink()
+        self.assertIn("another daemon uses", self.refusal())
+        first.close()
+        self.open()
+
+    def test_a_directory_can_be_used_under_the_command_flock(self) -> None:
+        self.directory.mkdir()
+        descriptor = os.open(self.directory, os.O_RDONLY)
+        self.addCleanup(os.close, descriptor)
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        self.assertEqual(len(self.open().epoch), 8)
+
     def test_a_database_that_another_program_has_locked_names_that_as_the_cause(self) -> None:
         self.patch(store_module, "BUSY_S", 0.01)
         Store(self.directory).close()

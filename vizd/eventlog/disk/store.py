@@ -9,8 +9,6 @@ A damaged database does not keep the daemon from starting: it is replaced by a c
 """
 
 import contextlib
-import fcntl
-import os
 import secrets
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
@@ -21,6 +19,7 @@ from twisted.logger import Logger
 from vizd.eventlog.disk.contents import Contents, read_contents
 from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_environment_error, is_locked
 from vizd.eventlog.disk.free_space import FreeSpace
+from vizd.eventlog.disk.lock import access_problem, lock_directory
 from vizd.eventlog.disk.repair import Replacement, copy_readable_rows
 from vizd.eventlog.interfaces import EPOCH_BYTES, UnusableDirectory
 from vizd.eventlog.window import Position
@@ -67,7 +66,7 @@ class Store:
         self._suspect_path = directory / "log.sqlite3.suspect"
         self._replacement = Replacement(self._path)
         self.epoch = b""
-        self._lock = _lock_directory(directory)
+        self._lock = lock_directory(directory)
         try:
             self._open()
         except BaseException:
@@ -76,7 +75,7 @@ class Store:
 
     def close(self) -> None:
         """Unlock the directory."""
-        os.close(self._lock)
+        self._lock.close()
 
     def connect(self) -> sqlite3.Connection:
         """Return a new connection, which the caller closes. It commits only explicitly."""
@@ -194,7 +193,7 @@ class Store:
                 raise UnusableDirectory(f"{self._path} is locked by another program: end that program") from None
             if is_environment_error(why):
                 problem = f"{self._path} can't be used: {why}; use a writable directory with free space"
-                raise UnusableDirectory(_access_problem(self._directory, str(why)) or problem) from None
+                raise UnusableDirectory(access_problem(self._directory, str(why)) or problem) from None
             raise DamagedDatabase(str(why)) from why
 
     def _read_or_create_epoch(self, connection: sqlite3.Connection) -> bytes:
@@ -219,39 +218,6 @@ class Store:
         if not isinstance(epoch, bytes) or len(epoch) != EPOCH_BYTES:
             raise DamagedDatabase("the epoch is missing")
         return epoch
-
-
-def _lock_directory(directory: Path) -> int:
-    """Create ``directory`` if necessary, and return the descriptor of its locked file.
-
-    :raises UnusableDirectory: it is not writable, it can't be locked, or another daemon has the lock.
-    """
-    try:
-        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        descriptor = os.open(directory / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    except OSError as why:
-        problem = f"{directory} can't be used: {why.strerror}; use a writable directory"
-        raise UnusableDirectory(_access_problem(directory, str(why.strerror)) or problem) from None
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as why:
-        os.close(descriptor)
-        if isinstance(why, BlockingIOError):
-            raise UnusableDirectory(f"another daemon uses {directory}: each needs a directory of its own") from None
-        raise UnusableDirectory(f"{directory} can't be locked: {why.strerror}; use a local filesystem") from None
-    return descriptor
-
-
-def _access_problem(directory: Path, reason: str) -> str | None:
-    """Return an error that names a file of the log without access; ``None`` if there is none. SQLite names no file."""
-    # If the directory itself is not writable, as on a read-only filesystem, its files are not the cause.
-    if not os.access(directory, os.W_OK, effective_ids=True):
-        return None
-    for name in ("lock", "log.sqlite3", "log.sqlite3-wal", "log.sqlite3-shm", "log.sqlite3.suspect"):
-        path = directory / name
-        if os.path.lexists(path) and not os.access(path, os.R_OK | os.W_OK, effective_ids=True):
-            return f"{path} can't be used: {reason}; let the daemon's user own, read and write this file"
-    return None
 
 
 def _connect(path: Path) -> sqlite3.Connection:
