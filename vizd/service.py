@@ -74,7 +74,7 @@ stops later, and may need 8 s of ``DRAIN_TIMEOUT_S`` to save the open incidents.
 
 
 class CannotStart(Exception):
-    """A port or a directory can't be opened. The text says which one, and why."""
+    """A port, a directory or a log can't be used. The text says which one, and why."""
 
 
 def create_incident_dir(config: Config) -> None:
@@ -122,7 +122,7 @@ class Vizd(MultiService):
         :param supervisor: the notifier of the process; ``None``: there is no supervisor.
         :param credentials: ``None``: the files that ``config`` names are read now.
         :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
-        :raises CannotStart: ``--data-dir`` can't be used.
+        :raises CannotStart: ``--data-dir`` can't be used, or a demo would publish into the log of real nodes.
         """
         super().__init__()
         context = Context(
@@ -146,7 +146,7 @@ class Vizd(MultiService):
         self._storage = _create_log(context)
         log = self._storage.log
         folds = self._storage.folds
-        self._demo = _create_demo(context)
+        self._demo = _create_demo(context, folds)
         self._coalescer = _create_coalescer(context, log, folds, self._cpu_times, lambda: self._staleness.holds_log)
         self._staleness: StalenessMonitor = StalenessMonitor(
             log, self._coalescer, reactor, monotonic, context.wall_ms, self._has_recording_ended
@@ -495,9 +495,20 @@ def _create_adoption(context: Context) -> Service | None:
     return NodeAdoption(context.shared.log, context.shared.folds.publishers, context.wall_ms, context.reactor)
 
 
-def _create_demo(context: Context) -> "Demo | DemoFile | None":
+def _create_demo(context: Context, folds: Folds) -> "Demo | DemoFile | None":
+    """Return the publisher of ``--demo`` or ``--demo-file``.
+
+    :raises CannotStart: real nodes have published to the log. The simulated ones would take their numbers.
+    """
     if not context.config.demo and context.config.demo_file is None:
         return None
+    if folds.publishers.real_nodes():
+        option = "--demo" if context.config.demo else "--demo-file"
+        store = "--data-dir" if context.shared is None else "--redis-url"
+        raise CannotStart(
+            f"{option} would mix simulated nodes into the log of a real cluster: run it with another {store},"
+            " or with a log in memory"
+        )
     from vizd.daemon.demo import Demo, DemoFile
 
     access = context.credentials.publisher_access()

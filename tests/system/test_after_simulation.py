@@ -6,7 +6,7 @@ from pathlib import Path
 
 from rich.console import Console
 
-from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, run_to_end
 from tests.support.processes.incident_files import ReplayCase, exported
 from tests.support.processes.redis_server import RedisServer
 from tests.support.watch.answers import statuses
@@ -120,21 +120,26 @@ class AfterSimulationTests(ReplayCase):
         daemon.wait_until(lambda: list(statuses(daemon, "shard")) == [0])
         self.assertEqual(list(statuses(daemon, "node")), [node_number("node-1")])
 
-    def test_real_nodes_publish_again_after_a_start_with_the_demo(self) -> None:
-        def publish(daemon: Daemon) -> list[int]:
-            """Store one more event of the same three processes, and return their seqs."""
-            publishers = [daemon.publisher(node, f"node-{node}") for node in (1, 2, 3)]
-            for publisher in publishers:
-                publisher.seq = publisher.welcome.stored_through
-                publisher.send([VizEvent(raft=RaftEvt(shard=0, term=1, leader_elected={"node": 1}))])
-                publisher.wait_stored()
-                publisher.close()
-            daemon.end()
-            return [publisher.seq for publisher in publishers]
+    def assertRefusesDemos(self, *store: str) -> None:
+        daemon = self.daemon(*store)
+        self.connect_at_once(daemon, daemon, daemon)
+        recording = Path(self.mktemp()).absolute()
+        recording.write_bytes(exported(daemon).getvalue())
+        daemon.end()
+        for demo in (["--demo"], ["--demo-file", str(recording)]):
+            ended = run_to_end(*store, *demo, "--port=0", "--grpc-port=0")
+            self.assertEqual(ended.returncode, 1)
+            self.assertRegex(ended.stderr, rf"\Avizd: {demo[0]} would mix .* another {store[0]}, .*\n\Z")
+        self.assertOnlyReal(self.daemon(*store))
 
-        publish(self.daemon(*self.on_disk))
+    def test_a_demo_is_refused_on_the_directory_of_real_nodes(self) -> None:
+        self.assertRefusesDemos(*self.on_disk)
+
+    def test_a_demo_is_refused_on_the_redis_of_real_nodes(self) -> None:
+        redis = RedisServer(keeps=False)
+        self.addCleanup(redis.close)
+        self.assertRefusesDemos("--redis-url", redis.url)
+
+    def test_a_demo_starts_again_on_its_own_log(self) -> None:
         self.demo(*self.on_disk).end()
-        daemon = self.daemon(*self.on_disk)
-        self.assertEqual(publish(daemon), [2, 2, 2])
-        self.assertEqual(sum("mixes real nodes with a simulation" in line for line in daemon.lines), 1)
-        self.assertFalse(daemon.has_said(FORGOTTEN))
+        self.daemon("--demo", *self.on_disk).wait_for("5 of 5 simulated nodes are connected")
