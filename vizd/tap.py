@@ -254,8 +254,9 @@ def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
     from vizd.diagnosis.notify.stores import Memory
+    from vizd.eventlog.redis.cluster_name import OtherCluster
     from vizd.eventlog.redis.connector import Connector
-    from vizd.service import Vizd, create_incident_dir
+    from vizd.service import CannotStart, Vizd, create_incident_dir
 
     assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
     create_incident_dir(config)
@@ -266,15 +267,18 @@ def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials
     def create_daemon(config: Config, shared: SharedLog) -> Vizd:
         return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
 
+    def on_failure(error: BaseException) -> None:
+        _exit_with_error(CannotStart(str(error)) if isinstance(error, OtherCluster) else error)
+
     certificate = credentials.redis_certificate
     add_certificate = certificate.add_to if certificate else None
     return SharedLogDaemon(
         config=config,
         reactor=reactor,
-        connector=Connector(config.redis_url, credentials.redis_ca, reactor, add_certificate),
+        connector=Connector(config.redis_url, credentials.redis_ca, reactor, add_certificate, config.cluster_name),
         supervisor=supervisor,
         create_daemon=create_daemon,
-        on_failure=_exit_with_error,
+        on_failure=on_failure,
     )
 
 

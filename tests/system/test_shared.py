@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import re
+import shlex
 import signal
 import socket
 import ssl
@@ -26,6 +27,7 @@ from tests.support.tcp_proxy import Proxy
 from tests.support.waiting import wait_until
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
+from vizd.eventlog.redis.scripts import CLUSTER_NAME, STREAM
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
 
 MIN_REPLICAS = ("min-replicas-to-write", "1")
@@ -466,6 +468,46 @@ class StartTests(SharedCase):
             self.assertEqual(len(said), 1, ended)
             self.assertIn(f":{port} for ", said[0])
             self.assertNotIn("Traceback", ended.stdout + ended.stderr)
+
+
+class ClusterNameTests(SharedCase):
+    """A database belongs to the first cluster with a name."""
+
+    def test_another_name_is_refused_until_the_advice_to_rename_is_followed(self) -> None:
+        self.redis()
+        self.daemon().end()
+        self.daemon("--cluster-name=prod-ü").end()
+        self.daemon().end()
+        self.daemon("--cluster-name=prod-ü").end()
+        before = self.server.ask("XLEN", STREAM), self.server.ask("DBSIZE")
+        ended = run_to_end(f"--redis-url={self.server.url}", "--cluster-name=staging", "--port=0", "--grpc-port=0")
+        self.assertEqual(ended.returncode, 1)
+        advice = re.fullmatch(r"vizd: .*'prod-ü'.*'staging'.* redis-cli -u URL (.*)\n", ended.stderr)
+        self.assertTrue(advice, ended)
+        self.assertEqual((self.server.ask("XLEN", STREAM), self.server.ask("DBSIZE")), before)
+        self.server.ask(*shlex.split(advice[1]))
+        self.assertEqual(self.daemon("--cluster-name=staging").get("/ready")[0], 200)
+
+    def test_a_daemon_that_finds_the_other_name_later_reports_it_and_stores_nothing(self) -> None:
+        self.redis()
+        self.daemon("--cluster-name=prod").end()
+        window_count = self.server.ask("XLEN", STREAM)
+        self.server.kill()
+        daemon = self.daemon("--cluster-name=staging")
+        self.client(daemon).emit_all(numbered(1, 3))
+        self.server.start()
+        daemon.wait_until_degraded("belongs to the cluster 'prod'")
+        self.assertEqual(daemon.get("/ready")[0], 503)
+        self.assertEqual(self.server.ask("XLEN", STREAM), window_count)
+
+    def test_the_name_is_stored_when_redis_takes_writes_again(self) -> None:
+        self.redis()
+        self.daemon().end()
+        self.server.ask("CONFIG", "SET", *MIN_REPLICAS)
+        daemon = self.daemon("--cluster-name=prod")
+        daemon.wait_until_degraded("NOREPLICAS")
+        self.server.ask("CONFIG", "SET", "min-replicas-to-write", "0")
+        daemon.wait_until(lambda: self.server.ask("GET", CLUSTER_NAME).strip() == "prod")
 
 
 class RedisAccessTests(SharedCase):

@@ -22,6 +22,7 @@ from vizd.daemon.log_service import create_folds
 from vizd.daemon.systemd import LOADING_INTERVAL_S, SupervisorNotifier
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.keyframe import STATE
+from vizd.eventlog.redis.cluster_name import OtherCluster
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.log import RedisLog
@@ -54,6 +55,8 @@ async def open_shared_log(
     reactor: INetworkReactor,
     monotonic: Callable[[], float] = time.monotonic,
     connector: Connector | None = None,
+    *,
+    is_first: bool = True,
 ) -> SharedLog:
     """Return the log in Redis, after reading it to its end.
 
@@ -61,13 +64,18 @@ async def open_shared_log(
 
     :param monotonic: a monotonic clock, in seconds.
     :param connector: makes the connections to Redis; ``None``: one that trusts the authorities of the machine.
+    :param is_first: the process is starting, and has had no log before.
+    :raises OtherCluster: the database belongs to another cluster, and ``is_first`` is true.
     """
     assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
-    connector = connector or Connector(config.redis_url, None, reactor)
+    connector = connector or Connector(config.redis_url, None, reactor, cluster_name=config.cluster_name)
     while True:
         try:
             starting_point = await _read_starting_point(connector, config.buffer_bytes, reactor)
-        except RedisError:
+        except RedisError as error:
+            # A daemon that has been running stays, so that it can report that it stores nothing.
+            if is_first and isinstance(error, OtherCluster):
+                raise
             # The log reports errors of the connection itself, until Redis is available.
             empty = StartingPoint(secrets.token_bytes(EPOCH_BYTES))
             shared = _create_shared_log(config, connector, empty, reactor, monotonic)
@@ -210,8 +218,10 @@ class SharedLogDaemon(MultiService):
 
     async def _run(self) -> None:
         config = self._config
+        is_first = True
         while True:
-            shared = await self._open_log(config)
+            shared = await self._open_log(config, is_first=is_first)
+            is_first = False
             daemon = self._create_daemon(config, shared)
             daemon.setServiceParent(self)
             # The next daemon opens the same ports, even if the options were 0.
@@ -222,10 +232,10 @@ class SharedLogDaemon(MultiService):
             # This drains and stops it.
             await maybeDeferred(daemon.disownServiceParent)
 
-    async def _open_log(self, config: Config) -> SharedLog:
+    async def _open_log(self, config: Config, *, is_first: bool) -> SharedLog:
         stop_reporting = self._supervisor.report_loading(LOADING_INTERVAL_S)
         try:
-            return await open_shared_log(config, self._reactor, connector=self._connector)
+            return await open_shared_log(config, self._reactor, connector=self._connector, is_first=is_first)
         finally:
             stop_reporting()
 

@@ -15,6 +15,7 @@ from OpenSSL import crypto
 from twisted.internet.error import ConnectError, DNSLookupError
 from twisted.logger import Logger
 
+from vizd.eventlog.redis.cluster_name import claim_database
 from vizd.eventlog.redis.connection import CONNECT_TIMEOUT_S, RedisConnection, RedisError, RedisRefusal, open_connection
 from vizd.eventlog.redis.scripts import LOG
 from vizd.eventlog.redis.url import RedisAddress
@@ -63,9 +64,14 @@ class Connector:
         ca: Sequence[crypto.X509] | None,
         reactor: INetworkReactor,
         add_certificate: AddCertificate | None = None,
+        cluster_name: str | None = None,
     ) -> None:
-        """:param ca: trusted certificates for TLS; ``None``: those that the machine trusts."""
+        """
+        :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
+        :param cluster_name: the name of the NoriKV cluster; ``None``: the database may belong to any.
+        """
         self.address = address
+        self._cluster_name = cluster_name
         self._ca = ca
         self._add_certificate = add_certificate
         self._reactor = reactor
@@ -76,8 +82,20 @@ class Connector:
     async def connect(self) -> RedisConnection:
         """Return a new connection to the server that stores the log, after the login.
 
+        :raises OtherCluster: the database belongs to another NoriKV cluster.
         :raises RedisError: the connection or the login failed.
         """
+        connection = await self._connect_to_log()
+        if self._cluster_name is not None:
+            # Each connection is checked, because the address can lead to another server at any time.
+            try:
+                await claim_database(connection, self._cluster_name)
+            except BaseException:
+                await connection.close()
+                raise
+        return connection
+
+    async def _connect_to_log(self) -> RedisConnection:
         try:
             return await self._follow_redirects(self.address)
         except RedisError:

@@ -11,6 +11,7 @@ with a list whose first item is ``ok``, or says what is wrong; ``epoch`` means t
     {norikv-vizd}:daemon:<origin>  the number of the last window that this daemon has appended; it expires
     {norikv-vizd}:notifications    the daemon that sends them, and what was sent: ``vizd/diagnosis/notify/stores.py``
     {norikv-vizd}:addresses        host name of --watch -> its last IP addresses, separated by spaces
+    {norikv-vizd}:cluster          the first --cluster-name that a daemon of this database has had
 
 The braces keep the keys on one node of a Redis Cluster. An origin is one run of a daemon. Most scripts are f-strings,
 in which the braces of Lua are doubled.
@@ -22,6 +23,7 @@ __all__ = [
     "CHANGE_EPOCH",
     "CHECK_POSITION",
     "CLAIM",
+    "CLUSTER_NAME",
     "DROP_KEYFRAMES",
     "FIND_START",
     "FOLDS",
@@ -44,6 +46,7 @@ NODES = "{norikv-vizd}:nodes"
 KEYFRAMES = "{norikv-vizd}:keyframes"
 FOLDS = "{norikv-vizd}:folds"
 WATCHED_ADDRESSES = "{norikv-vizd}:addresses"
+CLUSTER_NAME = "{norikv-vizd}:cluster"
 
 MAX_NODES = 65_536
 """If Redis has this many claims, ``CLAIM`` deletes a random one, whose node then has to be claimed again. The limit is
