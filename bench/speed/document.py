@@ -1,6 +1,7 @@
 """Writes the results into ``docs/reference/performance.md``, and three of them into the README.
 
-The manual has the figures and their ratios, but not the targets. ``python -m bench`` prints those.
+The manual has the figures that help to choose or size a daemon, with their ratios. ``python -m bench`` also prints the
+other figures, and the targets.
 """
 
 import re
@@ -40,28 +41,14 @@ _SECTIONS = (
         " once for each client. Centrifugo is fed over HTTP, and uses its unidirectional WebSocket.",
     ),
     _Section(
-        "Many dashboards",
-        ("dashboards", "joining"),
-        "In the first row, the nodes send the real mix. In the other rows, a simulated cluster of 1,024 shards sends"
-        " 2,000 events/s. Each client then has one of 20 filters of 50 shards, and needs the state of these shards"
-        " before it is live.",
-    ),
-    _Section(
         "Receiving",
         ("ingest", "quiet"),
         "The *minimal gRPC server* parses and acks the same messages as the daemon, and stores nothing. The second row"
         " uses the events of the simulator, and the other rows those of the real mix.",
     ),
     _Section(
-        "Large failures",
-        ("failures",),
-        "These rows time only the computation of the state, the verdicts and the incidents, for 1,024 shards. The"
-        " partition splits the cluster into halves. In the second row, one of three nodes is dead, and a second one is"
-        " restarted again every 8 s. That row checks that the cost does not grow with the number of restarts.",
-    ),
-    _Section(
         "In a flood",
-        ("flood",),
+        ("flood-1", "flood-200", "flood-900", "flood-filters"),
         "In a *flood*, ten nodes send the real mix as fast as the daemon accepts it. Two further nodes use the Python"
         " publisher, and report ten elections a second each. The *quiet node* sends nothing else. The *busy node* also"
         " sends 25,000 fsync events a second, so the daemon makes it wait. The delay of an election is the time from"
@@ -72,34 +59,6 @@ _SECTIONS = (
         ("memory",),
         "RSS is the resident memory of the process. The log also keeps its own estimate of its size, and compares"
         " that with `--buffer-mb`.",
-    ),
-    _Section(
-        "Reading the past",
-        ("history", "past", "playback", "day"),
-        "*90 s on disk* is a log with 10,000 events/s of the real mix. Its reference, *decompress and search*, unpacks"
-        " the JSON of all events with zstd and counts those of one shard. *A day on disk* repeats one minute with"
-        " 1,000 events/s of the real mix; its files are in the page cache. The other rows use the simulator."
-        " In the second row, the reference has a filter by one type. A ratio below 1 means that reading is slower"
-        " with the filter than without it. This happens if most events pass, because they are selected one by one.",
-    ),
-    _Section(
-        "Searching",
-        ("search",),
-        "The log has two million events of the real mix, and its first event is the only L0 stall. Each row is the time"
-        " for one request to `/api/history` with `last`. The reference is a request for all events."
-        " After a start with `--data-dir`, the daemon reads in the background"
-        " which kinds each stored block has. Until then, a search for a kind has to read all blocks with its type.",
-    ),
-    _Section(
-        "Storage data of the nodes",
-        ("storage",),
-        "[`/api/storage`](http.md#storage) has the fsyncs and the *spans* of the nodes, such as flushes and"
-        " compactions, and a heat map of the shards. Here, 30 nodes send 10,000 events/s of the real mix, with 35 spans"
-        " a second in total. A tenth of the events are replaced by `Lsm.Operations`."
-        " The first row is not comparable with the CPU time per event in [Receiving](#receiving), which has another"
-        " load. The reference of the next two rows, an hour of `/api/history`, is 60 times the measured time for one"
-        " minute. It is measured again for each row, so its two values differ with the speed of the machine."
-        " After a large failure, the first request for a heat map takes longer.",
     ),
 )
 _LINE_LENGTH = 120
@@ -231,9 +190,6 @@ def _notes(row: Row) -> str:
 
 
 def _cells(row: Row) -> tuple[str, ...]:
-    # The reference of such a row is its target, and not a measurement.
-    if row.target.reference == "limit":
-        return row.target.what, row.measured, "", "", _notes(row)
     reference = f"{row.target.reference}: {row.reference}"
     return row.target.what, row.measured, reference, _ratio_text(row), _notes(row)
 

@@ -13,9 +13,7 @@ from tests.support.paths import ROOT
 
 RECORD: Record = {
     "ingest": Measured("2026-01-02", "a machine", "Python 3.11", 12.0, [Row("event-cpu", "9 us", "3 us", 3.0, "so")]),
-    "day": Measured(
-        "2026-01-03", "a machine", "Python 3.11", 30.0, [Row("day-start", "2.7 s", "1.35 s", 2.0, score=0.9)]
-    ),
+    "memory": Measured("2026-01-03", "a machine", "Python 3.11", 30.0, [Row("memory", "8 B", "64 B", 0.12, score=0.4)]),
 }
 
 
@@ -36,13 +34,8 @@ class DocumentTests(SynchronousTestCase):
     def test_a_row_has_its_reference_and_its_ratio_but_no_target(self) -> None:
         text = results_text(RECORD)
         self.assertIn("| 9 us | minimal gRPC server: 3 us | 3.00 | so |", text)
-        self.assertIn("| 2.7 s | 4 minutes on disk: 1.35 s | 2.00 |  |", text)
+        self.assertIn("| 8 B | the same event as a Rust struct: 64 B | 0.12 |  |", text)
         self.assertNotRegex(text, r"target|\bmet\b|≤")
-
-    def test_a_limit_is_not_shown_as_a_reference(self) -> None:
-        rows = [Row("past-memory", "+7 MiB", "64 MiB", 0.11)]
-        text = results_text({"past": Measured("2026-01-04", "a machine", "Python 3.11", 1.0, rows)})
-        self.assertIn("| +7 MiB |  |  |  |", text)
 
     def test_the_faults_of_a_flood_are_shown(self) -> None:
         rows = [Row("flood-1", "9 ms", "5 ms", 1.8, faults=("false findings",), details=(("memory", "1 MiB"),))]
@@ -91,10 +84,13 @@ class DocumentTests(SynchronousTestCase):
         self.assertEqual(text.count("14 us"), 1)
         self.assertIn("|  | 1 dashboard | 200 dashboards |\n|---|---|---|\n| memory | 1 MiB | 200 MiB |\n", text)
 
-    def test_each_row_has_a_place_in_the_manual(self) -> None:
+    def test_the_manual_has_the_rows_that_help_to_size_a_daemon(self) -> None:
+        sizing = ("fanout", "compression", "ingest", "quiet", "memory")
+        sizing += ("flood-1", "flood-200", "flood-900", "flood-filters")
         for key, target in TARGETS.items():
             measured = Measured("2026-01-04", "a machine", "Python 3.11", 1.0, [Row(key, "14 us", "20 us", 0.7)])
-            self.assertIn("14 us", results_text({target.group: measured}), key)
+            is_shown = "14 us" in results_text({target.group: measured})
+            self.assertEqual(is_shown, target.group.startswith(sizing), key)
 
     def test_the_plot_rises_with_the_accepted_events(self) -> None:
         picture = draw_curve([(50_000, 50_000), (100_000, 50_000)])
@@ -104,7 +100,7 @@ class DocumentTests(SynchronousTestCase):
         text = results_text(RECORD)
         self.assertEqual(text.count("a machine"), 1)
         self.assertIn("Measured with `python -m bench --rounds 3 --only ingest` on 2026-01-02 (Python 3.11).", text)
-        self.assertIn("Measured with `python -m bench --rounds 3 --only day` on 2026-01-03 (Python 3.11).", text)
+        self.assertIn("Measured with `python -m bench --rounds 3 --only memory` on 2026-01-03 (Python 3.11).", text)
 
     def test_each_run_names_its_machine_if_there_are_several(self) -> None:
         other = Measured("2026-01-04", "another", "Python 3.11", 1.0, [Row("quiet", "4%", "2%", 2.0)])
