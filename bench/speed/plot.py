@@ -1,4 +1,4 @@
-"""Draws the accepted against the offered events as an SVG picture, for the manual."""
+"""Draws the accepted against the offered events as an SVG picture, for ``bench/README.md``."""
 
 from collections.abc import Sequence
 from math import ceil
