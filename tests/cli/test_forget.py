@@ -11,6 +11,7 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VizctlCase
 from tests.support.tcp_proxy import Proxy
+from tests.support.tokens import token_named
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
@@ -78,8 +79,8 @@ class OneDaemonTests(ForgetCase):
     def test_it_needs_the_token_for_publishing_and_the_certificate_of_the_node(self) -> None:
         place = Path(self.mktemp()).absolute()
         authority = Authority(place)
-        (place / "view").write_text("view")
-        (place / "publish").write_text("publish")
+        (place / "view").write_text(token_named("view"))
+        (place / "publish").write_text(token_named("publish"))
         cert, key = authority.signed("127.0.0.1")
         tokens = ("--token-file", str(place / "view"), "--publish-token-file", str(place / "publish"))
         daemon = self.start_daemon(
@@ -87,7 +88,7 @@ class OneDaemonTests(ForgetCase):
         )
         own, other = authority.signed("db-a"), authority.signed("db-b")
         credentials = tls_credentials(authority.path, *own)
-        node = Client(f"127.0.0.1:{daemon.grpc_port}", 1, "db-a", token="publish", credentials=credentials)
+        node = Client(f"127.0.0.1:{daemon.grpc_port}", 1, "db-a", token=token_named("publish"), credentials=credentials)
         self.addCleanup(node.close, 0)
         node.start()
         node.emit(VizEvent(swim=SwimEvt(node=9, kind=SWIM_KIND_CONFIRM)))

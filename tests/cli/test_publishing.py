@@ -10,6 +10,7 @@ from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.simulator import run_simulator as simulate
 from tests.support.processes.vizctl import NAME, VizctlCase
+from tests.support.tokens import token_named
 from vizd.cli import nodes_over_http
 from vizd.cli.nodes_over_http import connected_nodes_over_http
 from vizd.cli.options import CommonOptions
@@ -125,17 +126,17 @@ class ConnectedNodesTests(VizctlCase):
         token = Path(self.mktemp()).absolute()
         token.write_text("wrong")
         right = token.with_name("right")
-        right.write_text("right")
+        right.write_text(token_named("right"))
         daemon = Daemon("--publish-token-file", str(right))
         self.addCleanup(daemon.kill)
         target = f"127.0.0.1:{daemon.grpc_port}"
         process = self.start("simulate", "--grpc", target, "--token-file", str(token))
         daemon.wait_for_stats(lambda stats: "grpc_token" in stats["refusals"])
-        node = Publisher(target, 1, "node-1", token="right")
+        node = Publisher(target, 1, "node-1", token=token_named("right"))
         self.addCleanup(node.close, 0)
         node.start()
         daemon.wait_until(lambda: node.connected)
-        token.write_text("right")
+        token.write_text(token_named("right"))
         status, messages = process.end(0)  # 0 is no signal.
         self.assertIn("node-1 (1)", messages)
         self.assertEqual((status, node.stats.streams), (1, 1))
@@ -173,8 +174,8 @@ class ConnectionOptionsTests(VizctlCase):
         authority = Authority(Path(self.mktemp()).absolute())
         cert, key = authority.signed("localhost")
         viewing, publishing = Path(self.mktemp()).absolute(), Path(self.mktemp()).absolute()
-        viewing.write_text("view")
-        publishing.write_text("publish")
+        viewing.write_text(token_named("view"))
+        publishing.write_text(token_named("publish"))
         tokens = ("--token-file", str(viewing), "--publish-token-file", str(publishing))
         self.daemon = Daemon("--tls-cert", str(cert), "--tls-key", str(key), *tokens)
         self.addCleanup(self.daemon.kill)

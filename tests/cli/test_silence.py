@@ -12,6 +12,7 @@ from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VizctlCase
+from tests.support.tokens import token_named
 from tests.support.web.scrape import Scrape
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher
@@ -88,7 +89,7 @@ class OneDaemonTests(SilenceCase):
     def test_it_needs_the_token_and_a_certificate_with_the_name_of_each_node_that_it_is_for(self) -> None:
         place = Path(self.mktemp()).absolute()
         authority = Authority(place)
-        (place / "publish").write_text("publish")
+        (place / "publish").write_text(token_named("publish"))
         token = ("--publish-token-file", str(place / "publish"))
         cert, key = authority.signed("127.0.0.1")
         daemon = self.start_daemon(
@@ -96,7 +97,7 @@ class OneDaemonTests(SilenceCase):
         )
         files = {node: authority.signed(f"db-{node}") for node in (1, 2)}
         for node, each in files.items():
-            self.connect(daemon, node, token="publish", credentials=tls_credentials(authority.path, *each))
+            self.connect(daemon, node, token=token_named("publish"), credentials=tls_credentials(authority.path, *each))
         as_one = ("--ca", str(authority.path), "--tls-cert", str(files[1][0]), "--tls-key", str(files[1][1]))
         for arguments in (("1m", "db-1"), ("off",)):
             self.assertIn("UNAUTHENTICATED", self.silence(daemon, *arguments, *as_one, status=1))

@@ -23,6 +23,7 @@ from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VIZCTL, RunningCommand, VizctlCase, environment, run_in_terminal
 from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
+from tests.support.tokens import both_ports, token_named
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
 from vizd.cli.commands import incidents, tail
 from vizd.cli.filters import FilterOptions
@@ -680,8 +681,8 @@ class TokenTests(VizctlCase):
 
     def setUp(self) -> None:
         self.tokens = Path(self.mktemp()).absolute()
-        self.tokens.write_text("secret-one\n")
-        self.options = ("--token-file", str(self.tokens))
+        self.tokens.write_text(token_named("secret-one") + "\n")
+        self.options = both_ports(self.tokens)
         super().setUp()
 
     def test_simulate_uses_the_token_file_from_before_the_command(self) -> None:

@@ -17,6 +17,7 @@ from tests.support.events.protobuf import fsyncs
 from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.tcp_proxy import Proxy
+from tests.support.tokens import both_ports, token_named
 from tests.support.web.scripted_daemon import serve_once
 from vizd.client import api as api_module
 from vizd.client import http_client
@@ -145,13 +146,13 @@ class ApiTests(TestCase):
 
     def test_a_token_is_sent_and_is_never_part_of_an_error(self) -> None:
         tokens = Path(self.mktemp())
-        tokens.write_text("secret-one\n")
-        daemon = self.daemon("--token-file", str(tokens.absolute()))
+        tokens.write_text(token_named("secret-one"))
+        daemon = self.daemon(*both_ports(tokens))
         self.assertEqual(self.error_of(daemon.http_port, lambda api: api.stats()).status, 401)
         wrong = self.error_of(daemon.http_port, lambda api: api.stats(), token="secret-two")
         self.assertNotIn("secret", str(wrong))
         self.assertFalse(wrong.retryable)
-        answer = self.ask(daemon.http_port, lambda api: api.stats(), token=lambda: "secret-one")
+        answer = self.ask(daemon.http_port, lambda api: api.stats(), token=lambda: token_named("secret-one"))
         self.assertEqual(answer["connected_clients"], 0)
 
     def test_an_incomplete_history_raises_an_error(self) -> None:

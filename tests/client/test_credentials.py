@@ -17,6 +17,7 @@ from tests.support.certificates import Authority, key_pem
 from tests.support.events.protobuf import alive
 from tests.support.grpc.scripted_peer import QUICK
 from tests.support.grpc.server import PATIENCE_S, ServerTests
+from tests.support.tokens import token_named
 from vizd.access.tokens import TokenFile
 from vizd.client.api import Api
 from vizd.client.backoff import Backoff
@@ -25,7 +26,9 @@ from vizd.client.publisher import Publisher
 from vizd.ingest.access import AccessRules
 from vizd.ingest.tls import ServerTls
 
-_PUBLISH_ONE_EVENT = """
+FIRST_TOKEN, SECOND_TOKEN = token_named("first"), token_named("second")
+
+_PUBLISH_ONE_EVENT = f"""
 import sys
 from pathlib import Path
 from vizd.client.credentials import tls_credentials
@@ -35,9 +38,9 @@ from vizd.wire.vizd_pb2 import VizEvent
 target, patience_s, ca, *paths = sys.argv[1:]
 for cert, key in zip(paths[::2], paths[1::2]):
     credentials = tls_credentials(Path(ca), Path(cert), Path(key))
-    publisher = Publisher(target, 1, "one", token="first-one", credentials=credentials, tls_name="vizd.example")
+    publisher = Publisher(target, 1, "one", token="{FIRST_TOKEN}", credentials=credentials, tls_name="vizd.example")
     publisher.start()
-    publisher.emit(VizEvent(swim={"node": 1, "kind": 1}))
+    publisher.emit(VizEvent(swim=dict(node=1, kind=1)))
     print(publisher.close(float(patience_s)))
 """
 """A program of its own, because gRPC aborts a process that passes it an empty key."""
@@ -65,7 +68,7 @@ class CredentialsTests(ServerTests):
         self.authority, self.nodes = Authority(self.place, "daemons"), Authority(self.place, "nodes")
         self.cert, self.key = self.authority.signed("vizd.example")
         self.tokens = self.place / "tokens"
-        self.tokens.write_text("\n  first-one  \nsecond-one\n")
+        self.tokens.write_text(f"\n  {FIRST_TOKEN}  \n{SECOND_TOKEN}\n")
         return AccessRules(TokenFile(self.tokens), ServerTls.read(self.cert, self.key, self.nodes.path))
 
     def publisher(self, name: str = "one", **options: Any) -> Publisher:
@@ -101,11 +104,11 @@ class CredentialsTests(ServerTests):
         with zipfile.ZipFile(self.place / "package.zip", "w") as package:
             package.write(self.tokens, "tokens")
             resource: Any = zipfile.Path(package, "tokens")
-            self.assertEqual(first_token(resource), "first-one")
+            self.assertEqual(first_token(resource), FIRST_TOKEN)
 
     def assert_delivers_with(self, cert: Path, key: Path) -> None:
         credentials = tls_credentials(self.authority.path, cert, key)
-        publisher = self.publisher(token="first-one", credentials=credentials, tls_name="vizd.example")
+        publisher = self.publisher(token=FIRST_TOKEN, credentials=credentials, tls_name="vizd.example")
         self.assertTrue(publisher.close(PATIENCE_S), publisher.stats.last_error)
 
     def test_a_certificate_and_a_key_may_be_in_utf_16_or_have_a_byte_order_mark(self) -> None:
@@ -181,7 +184,7 @@ class CredentialsTests(ServerTests):
         self.daemon.until(lambda: error in (publisher.stats.last_error or ""), f"it has received {error}")
 
     def test_missing_and_invalid_credentials_are_reported(self) -> None:
-        right = {"token": "second-one", "credentials": self.node_credentials("one"), "tls_name": "vizd.example"}
+        right = {"token": SECOND_TOKEN, "credentials": self.node_credentials("one"), "tls_name": "vizd.example"}
         for changed, error in (
             ({"token": None}, "UNAUTHENTICATED: the token is missing or invalid"),
             ({"token": "third-one"}, "UNAUTHENTICATED: the token is missing or invalid"),
@@ -197,7 +200,7 @@ class CredentialsTests(ServerTests):
             token=lambda: first_token(later), credentials=self.node_credentials("one"), tls_name="vizd.example"
         )
         self.assert_last_error("UNAUTHENTICATED: cannot read", publisher)
-        later.write_text("first-one")
+        later.write_text(FIRST_TOKEN)
         self.assertTrue(publisher.flush(PATIENCE_S))
 
     def error_of(self, *paths: Path | None) -> str:

@@ -25,6 +25,7 @@ from tests.support.host_names import install_hosts
 from tests.support.processes.daemon import Daemon
 from tests.support.stepped_loop import SteppedLoop, run_stepped
 from tests.support.tcp_proxy import Proxy
+from tests.support.tokens import both_ports, token_named
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing, serve_once
 from vizd.client.errors import DaemonError
 from vizd.client.follower import ConnectionEnded, Follower
@@ -183,8 +184,8 @@ class Cases:
 
     def test_a_token_is_read_for_each_connection_and_an_invalid_one_raises_an_error(self) -> Any:
         tokens = Path(self.mktemp())  # type: ignore[attr-defined]
-        tokens.write_text("right\n")
-        daemon = self.daemon("--token-file", str(tokens.absolute()))
+        tokens.write_text(token_named("right"))
+        daemon = self.daemon(*both_ports(tokens))
         proxy = self.proxy(daemon.http_port)
         url = f"http://127.0.0.1:{proxy.port}"
 
@@ -196,7 +197,7 @@ class Cases:
                 self.assertEqual((refused.exception.status, refused.exception.retryable), (401, False))
                 self.assertNotIn("wrong", str(refused.exception))
                 self.assertNotIn("\n", str(refused.exception))
-            known = iter(["right", "stale"])
+            known = iter([token_named("right"), "stale"])
             async with self.make(url, token=lambda: next(known)) as stream:
                 messages = aiter(stream)
                 self.assertIsInstance(await anext(messages), Connected)

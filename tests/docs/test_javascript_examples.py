@@ -21,6 +21,7 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from tests.support.processes.reverse_proxies import Nginx, replace_all
 from tests.support.programs import installed_file, program
 from tests.support.tcp_proxy import Proxy
+from tests.support.tokens import both_ports, token_named
 from tests.support.waiting import wait_until
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -312,8 +313,8 @@ class StateTests(JavaScriptCase):
 
     def test_the_text_of_a_token_file_is_accepted_as_the_token(self) -> None:
         tokens = self.folder / "tokens"
-        tokens.write_text("a-token_that-is-long-enough-1\n")
-        self.start_daemon("--token-file", str(tokens))
+        tokens.write_text(token_named("viewer") + "\n")
+        self.start_daemon(*both_ports(tokens))
         self.follow(self.port, tokens.read_text())
         self.assert_calls([["state", []]])
 

@@ -16,6 +16,7 @@ from tests.support.events.protobuf import event_of
 from tests.support.grafana import queries
 from tests.support.processes.daemon import Daemon, hear, hear_events
 from tests.support.promtool import promtool
+from tests.support.tokens import both_ports, token_named
 from tests.support.web.scrape import Scrape
 from vizd.monitoring.metric_definitions import METRICS, MetricType
 
@@ -175,12 +176,12 @@ class RealDaemon(SynchronousTestCase):
     def test_with_a_token_file_it_needs_a_token(self) -> None:
         with tempfile.TemporaryDirectory() as directory:
             tokens = Path(directory) / "tokens"
-            tokens.write_text("abc123\n")
-            self.daemon = self.start("--token-file", str(tokens))
+            tokens.write_text(token_named("scraper"))
+            self.daemon = self.start(*both_ports(tokens))
         with self.assertRaises(urllib.error.HTTPError) as raised:
             self.get()
         raised.exception.close()
         self.assertEqual(raised.exception.code, 401)
-        _, body = self.get(Authorization="Bearer abc123")
+        _, body = self.get(Authorization="Bearer " + token_named("scraper"))
         scrape = Scrape(body)
         self.assertEqual(scrape.value("refusals_total", reason="UNAUTHENTICATED"), 1)

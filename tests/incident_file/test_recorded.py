@@ -8,6 +8,7 @@ from typing import Any
 from tests.support.paths import NODE_CRASH
 from tests.support.processes.daemon import Daemon, hear, run_to_end
 from tests.support.processes.incident_files import ReplayCase, events_in, exported
+from tests.support.tokens import token_named
 from vizd.wire.vizd_pb2 import VizEvent
 
 
@@ -63,7 +64,7 @@ class DemoFileTests(ReplayCase):
 
     def test_the_replay_has_a_publishing_token(self) -> None:
         tokens = Path(self.mktemp()).absolute()
-        tokens.write_text("one\n")
+        tokens.write_text(token_named("one"))
         daemon = self.daemon("--demo-file", str(NODE_CRASH), "--publish-token-file", str(tokens))
         daemon.wait_for_stats(lambda stats: stats["total_events_received"] > 10)
 

@@ -6,6 +6,7 @@ from tests.support.page.case import PageTestCase
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, run_to_end
 from tests.support.processes.vizctl import environment
+from tests.support.tokens import both_ports
 from tests.support.web.archive_case import ArchiveCase
 
 TOKEN = "a-token-for-the-tests-0123456789abcdef"
@@ -26,7 +27,7 @@ class ArchiveTests(PageTestCase):
         self.tokens.write_text(TOKEN)
         self.archive = before.path.absolute()
         options = ("--incident-dir", str(self.archive), "--keep-incidents-days", "3650")
-        return super().start_daemon(*options, "--token-file", str(self.tokens))
+        return super().start_daemon(*options, *both_ports(self.tokens))
 
     def test_a_link_leads_to_the_end_then_to_the_begin_and_the_outage_and_back_and_needs_the_token(self) -> None:
         for name in (self.incident_id, "unknown"):

@@ -11,6 +11,7 @@ from tests.support.page.late_answers import deliver_answers, reload_and_hold_ans
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.reverse_proxies import Nginx
 from tests.support.tcp_proxy import Proxy
+from tests.support.tokens import both_ports
 
 TOKEN = "Viewers-token_0123456789"
 _TWO_PATHS = """
@@ -36,7 +37,7 @@ class TokenTests(PageTestCase):
     def start_daemon(self, *options: str) -> Daemon:
         self.path = Path(self.mktemp()).absolute()
         self.path.write_text(f"{TOKEN}\n")
-        return super().start_daemon("--token-file", str(self.path), *options)
+        return super().start_daemon(*both_ports(self.path), *options)
 
     def enter(self, page: Page, text: str) -> None:
         page.wait_for("it asks", lambda: page.find("#token[open] input"))

@@ -8,9 +8,10 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.certificates import Authority
 from tests.support.processes.daemon import Daemon, run_to_end
 from tests.support.processes.redis_server import RedisServer
+from tests.support.tokens import both_ports, token_named
 from vizd.eventlog.redis.scripts import NODES
 
-OLD, NEW = "old-token-0123456789", "the-new-token-0123456789"
+OLD, NEW = token_named("old"), token_named("new")
 
 
 class DemoTests(SynchronousTestCase):
@@ -33,7 +34,7 @@ class DemoTests(SynchronousTestCase):
         tokens.write_text(OLD)
         redis = RedisServer(keeps=False)
         self.addCleanup(redis.close)
-        daemon = Daemon("--demo", "--token-file", str(tokens), "--redis-url", redis.url)
+        daemon = Daemon("--demo", *both_ports(tokens), "--redis-url", redis.url)
         self.addCleanup(daemon.kill)
         daemon.wait_for("5 of 5 simulated nodes are connected")
         tokens.write_text(NEW)

@@ -20,6 +20,7 @@ from tests.support.processes.child import WAIT_LIMIT_S, Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, hear_events
 from tests.support.processes.shared_case import SharedCase
 from tests.support.programs import program
+from tests.support.tokens import both_ports, token_named
 from tests.support.waiting import wait_until
 from tests.support.watch.server import NodeServer
 from tests.support.web.secure_client import threaded_client_context
@@ -27,7 +28,7 @@ from tests.support.web.webhook import Webhook
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
 
-TOKEN = "a-token-that-is-long-enough"
+TOKEN = token_named("viewer")
 FILE_CALLS = "%file,read,write,readv,writev,pread64,pwrite64,fsync,fdatasync,getdents64,flock,fstat,fstatfs"
 PATH_IN_CALL = re.compile(r'^\w+\((?:AT_FDCWD<[^>]*>, )?"([^"]+)"|^\w+\(\d+<(/[^>]*)>')
 """Matches the file in a line of ``strace -y``: its name in the first arguments, or that of the descriptor."""
@@ -82,7 +83,7 @@ class FileAccessTests(Case):
         strace = [program("strace"), "-ff", "-y", "-ttt", "--seccomp-bpf", "-e", f"trace=bind,{FILE_CALLS}"]
         options = [
             *log_options, f"--port={self.http_port}", f"--grpc-port={self.grpc_port}", "--log-level=debug",
-            f"--token-file={tokens}", f"--tls-cert={cert}", f"--tls-key={key}", f"--watch={node}",
+            *both_ports(tokens), f"--tls-cert={cert}", f"--tls-key={key}", f"--watch={node}",
             f"--notify-file={self.receivers}", f"--heartbeat-url=http://127.0.0.1:{self.webhook.port}/",
             f"--incident-dir={folder / 'incidents'}",
         ]  # fmt: skip

@@ -20,13 +20,14 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.certificates import Authority
 from tests.support.paths import ROOT
 from tests.support.processes.daemon import RUN_TWISTD, TIMEOUT_S, Daemon, environment
+from tests.support.tokens import token_named
 from tests.support.web.webhook import Webhook
 from vizd.diagnosis.archive.directory import Directory
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.interfaces import UnusableDirectory
 
 NOBODY = 65_534
-TOKEN = "a-token"
+TOKEN = token_named("viewer")
 
 
 def python_for_all() -> str:
@@ -74,6 +75,7 @@ class PrivilegesTests(SynchronousTestCase):
         daemon = Daemon(
             "--data-dir", str(self.place / "data"), "--demo", "--tls-cert", relative(self.cert), "--tls-key",
             relative(self.key), "--token-file", relative(self.place / "secrets" / "tokens"),
+            "--publish-token-file", relative(self.place / "secrets" / "tokens"),
             "--notify-file", relative(self.place / "secrets" / "receivers"),
             twistd=[*python, "--uid", str(NOBODY), "--gid", str(NOBODY), "--rundir", str(self.place / "run")],
             PYTHONPATH=f"{ROOT}:{sysconfig.get_path('purelib')}",

@@ -24,6 +24,7 @@ from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, close_o
 from tests.support.processes.reverse_proxies import GUIDE, Balancer
 from tests.support.processes.shared_case import SharedCase
 from tests.support.tcp_proxy import Proxy
+from tests.support.tokens import both_ports, token_named
 from tests.support.waiting import wait_until
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
@@ -399,10 +400,10 @@ class RecreatedTests(SharedCase):
         server.kill()
         authority, tokens = Authority(Path(self.mktemp()).absolute()), Path(self.mktemp()).absolute()
         cert, key = authority.signed("localhost")
-        tokens.write_text("old")
-        options = ("--tls-cert", str(cert), "--tls-key", str(key), "--token-file", str(tokens))
+        tokens.write_text(token_named("old"))
+        options = ("--tls-cert", str(cert), "--tls-key", str(key), *both_ports(tokens))
         daemon = self.daemon(*options)
-        tokens.write_text("")
+        tokens.unlink()
         key.write_bytes(authority.signed("localhost")[1].read_bytes())
         server.start()
         daemon.wait_for("restarting with")
@@ -423,7 +424,7 @@ class RecreatedTests(SharedCase):
         """Return the HTTP status, or 0 if the port is not open."""
         connection = http.client.HTTPSConnection("localhost", daemon.http_port, timeout=TIMEOUT_S, context=trust)
         with contextlib.closing(connection), contextlib.suppress(ConnectionError):
-            connection.request("GET", path, headers={"Authorization": "Bearer old"})
+            connection.request("GET", path, headers={"Authorization": "Bearer " + token_named("old")})
             return connection.getresponse().status
         return 0
 

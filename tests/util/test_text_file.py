@@ -11,6 +11,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.certificates import Authority
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.search import given
+from tests.support.tokens import token_named
 from vizd.access.tokens import TokenFile
 from vizd.client.address import Address
 from vizd.client.credentials import first_token, tls_credentials
@@ -50,12 +51,13 @@ class TextFiles(SynchronousTestCase):
             self.assertIsInstance(decode_text(mark + content), str)
 
     def test_tokens_are_read_by_the_daemon_and_its_clients(self) -> None:
-        for content in (*saved("one\ntwo\n"), b"one\rtwo\r"):
+        one, two = token_named("one"), token_named("two")
+        for content in (*saved(f"{one}\n{two}\n"), f"{one}\r{two}\r".encode()):
             path = self.file(content)
             tokens = TokenFile(path)
-            for name in ("one", "two"):
+            for name in (one, two):
                 self.assertTrue(tokens.accepts_header(f"Bearer {name}"), content)
-            self.assertEqual(first_token(path), "one")
+            self.assertEqual(first_token(path), one)
 
     def test_thresholds_are_read_also_with_a_fraction_of_zero(self) -> None:
         for content in saved(json.dumps({"node-silent": {"after_s": 7.0}}, indent=2)):

@@ -15,10 +15,11 @@ from websockets.sync.client import ClientConnection
 from tests.support.events.kinds import NOT_A_NUMBER, WITH_FINDINGS, published
 from tests.support.events.protobuf import event_of
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
+from tests.support.tokens import both_ports, token_named
 from tests.support.web.schemas import Described
 from vizd.schema.schema import ref
 
-TOKEN = "a-token-of-the-tests"
+TOKEN = token_named("viewer")
 NOT_A_NUMBER.cache.name, NOT_A_NUMBER.cache.hit_ratio = "block", float("nan")
 
 
@@ -123,7 +124,7 @@ class HttpTests(SynchronousTestCase):
             self.assertEqual(self.described.faults(ref("Error"), json.loads(body)), [])
 
     def test_a_token_is_required_where_the_document_says_so(self) -> None:
-        daemon = Daemon("--token-file", str(self.tokens.absolute()))
+        daemon = Daemon(*both_ports(self.tokens))
         self.addCleanup(daemon.kill)
         asked = 0
         for path, operations in self.paths.items():
