@@ -14,6 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
 from tests.support.programs import program
+from tests.support.tokens import token_named
 from vizd.config.options import OPTIONS, Config
 from vizd.daemon.archive import space_of_log
 from vizd.daemon.systemd import MESSAGES_PER_WATCHDOG
@@ -98,7 +99,7 @@ class Unit(SynchronousTestCase):
         cert.rename(place / "cert.pem")
         key.rename(place / "key.pem")
         for name in ("tokens", "publish-tokens"):
-            (place / name).write_text("x" * 43)
+            (place / name).write_text(token_named(name))
         text = (DEPLOY / "access.conf").read_text() + (DEPLOY / "norikv-vizd.env").read_text()
         text = text.replace("%t/credentials/%n", str(place))
         variables = dict(re.findall(r"^(?:Environment=)?(VIZD_\w+)=(.+)$", text, re.MULTILINE))

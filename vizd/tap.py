@@ -60,7 +60,7 @@ def _help_text(option: Option) -> str:
 
 
 class Options(UsageOptions):
-    """The command line: the options of ``vizd.config.options``, and two flags.
+    """The command line: the options of ``vizd.config.options``, and two flags without a variable.
 
     :ivar config: the checked values, after parsing.
     :ivar create_observer: the factory that ``twistd --logger`` names; ``None`` without that option.
@@ -69,8 +69,11 @@ class Options(UsageOptions):
     synopsis = "[options]"
     longdesc = "Receives events from the nodes of a NoriKV cluster, and sends them to dashboards."
     # No option has a short name, or a default here: ``Config.read`` looks at the variables before it uses a default.
-    optParameters = [[option.name, None, None, _help_text(option)] for option in OPTIONS]  # noqa: RUF012
+    optParameters = [  # noqa: RUF012
+        [option.name, None, None, _help_text(option)] for option in OPTIONS if not option.is_flag
+    ]
     optFlags = [  # noqa: RUF012 -- usage.Options reads both lists from the class
+        *([option.name, None, _help_text(option)] for option in OPTIONS if option.is_flag),
         ["check", None, "validate the configuration, print the result and exit"],
         ["demo", None, "start a simulated cluster that publishes to this daemon"],
     ]

@@ -208,7 +208,7 @@ def check_parsers() -> Iterator[tuple[str, bool]]:
     """Yield a line for each group of inputs, and whether the limit is kept. An error in the daemon's log breaks it."""
     yield _check_inputs("files and log lines", _local_inputs(), time.process_time)
     with TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
-        daemon = Daemon(Path(directory), "--trusted-proxies=127.0.0.1")
+        daemon = Daemon(Path(directory), "--trusted-proxies=127.0.0.1", "--allow-anonymous")
         stack.callback(daemon.kill)
         options = [("grpc.enable_http_proxy", 0)]
         channel = stack.enter_context(grpc.insecure_channel(f"127.0.0.1:{daemon.grpc_port}", options))

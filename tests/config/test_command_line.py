@@ -25,17 +25,24 @@ class CommandLineTests(SynchronousTestCase):
         self.enterContext(chdir(self.folder))
         self.enterContext(mock.patch.dict(os.environ, {"HOME": str(self.folder / "home")}, clear=True))
 
-    def test_a_public_url_whose_host_is_not_allowed_gets_a_hint_that_works(self) -> None:
-        for url, host in (("https://Viz.example.com:8443/a", "viz.example.com"), ("http://[fd00::1]", "[fd00::1]")):
-            config = parsed(f"--public-url={url}")
-            [hint] = config.warnings()
-            self.assertIn(f"add {host} to --allowed-hosts", hint)
-            self.assertEqual(config.allowed_hosts, frozenset())
-            self.assertEqual(parsed(f"--public-url={url}", f"--allowed-hosts={host}").warnings(), [])
+    def test_the_host_of_the_public_url_is_allowed_beside_the_others(self) -> None:
+        for url, host in (
+            ("https://Viz.example.com:8443/a", "viz.example.com"),
+            ("http://[fd00:0::1]", "fd00::1"),
+            ("http://a.example.:000080", "a.example"),
+        ):
+            config = parsed(f"--public-url={url}", "--allowed-hosts=inner")
+            self.assertEqual((config.allowed_hosts, config.warnings()), ({host, "inner"}, []))
 
-    def test_a_public_url_with_an_address_of_the_daemon_gets_no_hint(self) -> None:
-        self.assertEqual(parsed("--public-url=http://localhost:9090").warnings(), [])
-        self.assertEqual(parsed("--public-url=http://127.0.0.2", "--interface=127.0.0.2").warnings(), [])
+    def test_a_public_url_whose_host_no_request_can_name_allows_nothing(self) -> None:
+        self.assertEqual(parsed("--public-url=http://a.example..").allowed_hosts, frozenset())
+
+    def test_the_flag_allow_anonymous_precedes_its_variable(self) -> None:
+        self.assertFalse(parsed().allow_anonymous)
+        os.environ["VIZD_ALLOW_ANONYMOUS"] = "1"
+        self.assertTrue(parsed().allow_anonymous)
+        os.environ["VIZD_ALLOW_ANONYMOUS"] = "false"
+        self.assertTrue(parsed("--allow-anonymous").allow_anonymous)
 
     def test_an_allowed_host_that_looks_like_a_wildcard_is_accepted_with_a_warning(self) -> None:
         for given, host in ((".example.org", ".example.org"), ("0.0.0.0:9090", "0.0.0.0"), ("[::]", "::")):

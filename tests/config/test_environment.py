@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.config.environment import is_service_link, service_links, unknown_variables
+from vizd.config.environment import is_service_link, mistyped_variables, service_links, unknown_variables
 from vizd.config.options import OPTIONS
 
 VARIABLES = [option.variable for option in OPTIONS]
@@ -52,6 +52,17 @@ class UnknownVariables(SynchronousTestCase):
     def test_options_other_programs_and_kubernetes_cause_no_message(self) -> None:
         self.assertEqual(self.messages(**dict.fromkeys(VARIABLES, "1"), VIZCTL_URL="x", PATH="/bin"), [])
         self.assertEqual(self.messages(**KUBERNETES), [])
+
+
+class MistypedVariables(SynchronousTestCase):
+    def test_a_typing_error_is_found_with_the_right_name(self) -> None:
+        meant = {"VIZD_TOKENFILE": "VIZD_TOKEN_FILE", "VIZD_NOTIFY_FILES": "VIZD_NOTIFY_FILE", "VIZD_PROT": "VIZD_PORT"}
+        self.assertEqual(mistyped_variables(dict.fromkeys(meant, "1"), VARIABLES), meant)
+
+    def test_empty_variables_and_those_of_other_programs_are_none(self) -> None:
+        names = ("TOKEN", "TLS_CA", "URL", "HOST", "REDIS_PASSWORD", "REDIS_HOST", "REDIS_PORT", "WS_URL")
+        environment = {f"VIZD_{name}": "1" for name in names} | KUBERNETES | {"VIZD_DATADIR": ""}
+        self.assertEqual(mistyped_variables(environment, VARIABLES), {})
 
 
 class ServiceLinks(SynchronousTestCase):

@@ -125,6 +125,9 @@ CASES: dict[str, Case] = {
     ),
     "token-file": Case(default=None, valid={str(TOKENS): TOKENS}, invalid=INVALID_FILES),
     "publish-token-file": Case(default=None, valid={str(TOKENS): TOKENS}, invalid=INVALID_FILES),
+    "allow-anonymous": Case(
+        default=False, valid={"true": True, "1": True, "Yes": True, "false": False, "0": False}, invalid=["", "2", "x"]
+    ),
     # Valid files need each other: see TlsTests.
     "tls-cert": Case(default=None, valid={}, invalid=INVALID_FILES),
     "tls-key": Case(default=None, valid={}, invalid=INVALID_FILES),
@@ -173,7 +176,8 @@ CASES: dict[str, Case] = {
 }
 """By option. A test fails if an option is missing here."""
 
-WITHOUT_DEFAULT = ("allowed-hosts", "trusted-proxies", "insight-config")
+PROTECTED = {"token-file": str(TOKENS), "publish-token-file": str(TOKENS)}
+WITHOUT_DEFAULT = ("publish-token-file", "allowed-hosts", "trusted-proxies", "insight-config")
 
 
 class ConfigTests(SynchronousTestCase):
@@ -201,7 +205,8 @@ class ConfigTests(SynchronousTestCase):
                     ({option.name: text}, {option.variable: first_valid}),
                     ({option.name: text}, {option.variable: "nonsense"}),
                 ):
-                    config = Config.read(options, environment)
+                    others = {name: path for name, path in PROTECTED.items() if name != option.name}
+                    config = Config.read(others | options, environment)
                     self.assertEqual(getattr(config, option.attribute), value, (options, environment))
 
     def test_a_variable_has_the_options_name(self) -> None:
@@ -258,15 +263,13 @@ class ConfigTests(SynchronousTestCase):
                 self.assertEqual(config.warnings(), [])
 
     def test_grpc_interface_defaults_to_interface(self) -> None:
-        self.assertEqual(Config.read({"interface": "10.1.2.3"}, {}).grpc_interface, ("10.1.2.3",))
-        config = Config.read({"interface": "10.1.2.3", "grpc-interface": "127.0.0.1"}, {})
+        self.assertEqual(Config.read({"interface": "10.1.2.3"} | PROTECTED, {}).grpc_interface, ("10.1.2.3",))
+        config = Config.read({"interface": "10.1.2.3", "grpc-interface": "127.0.0.1"} | PROTECTED, {})
         self.assertEqual((config.interface, config.grpc_interface), (("10.1.2.3",), ("127.0.0.1",)))
 
-    def test_publish_token_file_defaults_to_token_file(self) -> None:
-        config = Config.read({"token-file": str(TOKENS)}, {})
-        self.assertEqual((config.token_file, config.publish_token_file), (TOKENS, TOKENS))
-        config = Config.read({"publish-token-file": str(TOKENS)}, {})
-        self.assertEqual((config.token_file, config.publish_token_file), (None, TOKENS))
+    def test_a_mistyped_variable_is_refused_with_the_right_name(self) -> None:
+        error = self.assertRaises(ConfigError, Config.read, {}, {"VIZD_DATADIR": "data"})
+        self.assertEqual(str(error), "VIZD_DATADIR is not a variable of the daemon: use VIZD_DATA_DIR")
 
 
 class OriginTests(SynchronousTestCase):
@@ -275,51 +278,36 @@ class OriginTests(SynchronousTestCase):
         self.assertIn("has a path: use only scheme://host[:port]", str(error))
 
 
-class QuoteTests(SynchronousTestCase):
-    """Variables in quotes, as ``docker run --env-file`` passes them."""
+class ShellSyntaxTests(SynchronousTestCase):
+    """Variables with quotes or a comment, which ``docker run --env-file`` keeps."""
 
-    def test_a_directory_or_a_name_keeps_its_quotes_with_a_warning(self) -> None:
-        for variable in ("VIZD_DATA_DIR", "VIZD_DEFAULT_DATA_DIR", "VIZD_INCIDENT_DIR", "VIZD_CLUSTER_NAME"):
-            for text in ('"/data"', "'/data'"):
-                [warning] = Config.read({}, {variable: text}).warnings()
-                self.assertRegex(warning, f"^{variable}: its quotes .* remove them$")
-        self.assertEqual(Config.read({}, {"VIZD_DATA_DIR": '"data"'}).data_dir, Path('"data"').absolute())
+    def refusal(self, variable: str, text: str) -> str:
+        return str(self.assertRaises(ConfigError, Config.read, {}, {variable: text}))
 
-    def test_every_other_variable_names_the_quotes_in_its_error(self) -> None:
-        for option in OPTIONS:
-            if not option.name.endswith(("-dir", "-name")):
-                text = next(iter(CASES[option.name].valid), "file")
-                error = self.assertRaises(ConfigError, Config.read, {}, {option.variable: f'"{text}"'})
-                self.assertRegex(str(error), f"^{option.variable}: .*its quotes .* remove them$")
-
-    def test_a_variable_that_an_option_overrides_is_no_warning(self) -> None:
-        self.assertEqual(Config.read({"data-dir": "data"}, {"VIZD_DATA_DIR": '"/data"'}).warnings(), [])
-
-
-class CommentTests(SynchronousTestCase):
-    """Variables with a comment at the end of their line, which systemd and Docker keep."""
-
-    def test_a_directory_keeps_its_comment_with_a_warning(self) -> None:
-        for text in ("/srv/vizd # history", "/srv/vizd\t#history", " # in memory"):
-            config = Config.read({}, {"VIZD_DATA_DIR": text})
-            self.assertEqual(config.data_dir, Path(text.strip()).absolute())
-            [warning] = config.warnings()
-            self.assertRegex(warning, "^VIZD_DATA_DIR: its # .* a line of its own$")
-
-    def test_every_variable_names_the_comment_in_a_warning_or_in_its_error(self) -> None:
+    def test_quotes_are_refused_in_every_variable(self) -> None:
         for option in OPTIONS:
             text = next(iter(CASES[option.name].valid), "file")
-            try:
-                [message] = Config.read({}, {option.variable: f"{text} # s3cret"}).reading_warnings
-                self.assertNotIn("s3cret", message)
-            except ConfigError as error:
-                message = str(error)
-                self.assertFalse(option.is_secret and "s3cret" in message, message)
-            self.assertRegex(message, f"^{option.variable}: .*its # .* a line of its own$")
+            for quote in "\"'":
+                message = self.refusal(option.variable, quote + text + quote)
+                self.assertRegex(message, f"^{option.variable}: its quotes .* remove them")
 
-    def test_a_number_sign_within_a_word_or_in_an_option_is_no_warning(self) -> None:
-        self.assertEqual(Config.read({}, {"VIZD_CLUSTER_NAME": "prod#2"}).warnings(), [])
-        self.assertEqual(Config.read({"cluster-name": "prod #2"}, {"VIZD_CLUSTER_NAME": "prod # old"}).warnings(), [])
+    def test_a_comment_is_refused_in_every_variable_and_a_secret_is_not_repeated(self) -> None:
+        for option in OPTIONS:
+            text = next(iter(CASES[option.name].valid), "file")
+            for commented in (f"{text} # s3cret", f"{text}\t#s3cret", " # s3cret"):
+                message = self.refusal(option.variable, commented)
+                self.assertRegex(message, f"^{option.variable}: its # .* a line of its own")
+                self.assertFalse(option.is_secret and "s3cret" in message, message)
+
+    def test_the_refusal_of_a_directory_says_where_data_may_be_stored_already(self) -> None:
+        for variable in ("VIZD_DATA_DIR", "VIZD_DEFAULT_DATA_DIR", "VIZD_INCIDENT_DIR"):
+            for text in ('"/data"', "/srv/vizd # history"):
+                self.assertIn(f"has stored data in {str(Path(text).absolute())!r}", self.refusal(variable, text))
+
+    def test_a_number_sign_within_a_word_or_in_an_option_is_accepted(self) -> None:
+        self.assertEqual(Config.read({}, {"VIZD_CLUSTER_NAME": "prod#2"}).cluster_name, "prod#2")
+        config = Config.read({"cluster-name": "prod #2"}, {"VIZD_CLUSTER_NAME": "prod # old"})
+        self.assertEqual(config.cluster_name, "prod #2")
 
 
 class RustLogTests(SynchronousTestCase):
@@ -342,29 +330,48 @@ class RustLogTests(SynchronousTestCase):
         self.assertEqual(Config.read({}, rust | {"VIZD_LOG_LEVEL": "info"}).log_level, "info")
 
 
-class WarningTests(SynchronousTestCase):
-    """Warnings about valid settings that are probably not intended."""
+class AccessTests(SynchronousTestCase):
+    """Who can reach the ports without a token."""
 
-    def open_for(self, **options: str) -> str:
-        """Return the part of the warning that says what any client can do."""
-        warnings = Config.read({name.replace("_", "-"): text for name, text in options.items()}, {}).warnings()
-        self.assertLessEqual(len(warnings), 1)
-        return warnings[0].partition("can be reached from other machines, and ")[2] if warnings else ""
+    def refusal(self, **options: str) -> str:
+        """Return the error; an empty text if the options are accepted, which they have to be without a warning."""
+        try:
+            config = Config.read({name.replace("_", "-"): text for name, text in options.items()}, {})
+        except ConfigError as error:
+            return str(error)
+        self.assertEqual(config.warnings(), [])
+        return ""
 
-    def test_a_loopback_interface_is_no_warning(self) -> None:
+    def test_a_loopback_interface_needs_no_token(self) -> None:
         for interface in ("127.0.0.1", "127.8.9.1", "::1", "localhost"):
-            self.assertEqual(self.open_for(interface=interface), "")
+            self.assertEqual(self.refusal(interface=interface), "")
 
-    def test_an_open_interface_without_token_and_tls_is_a_warning(self) -> None:
-        message = "requires neither a token nor TLS: any client can "
+    def test_an_open_interface_without_tokens_is_refused_with_both_remedies(self) -> None:
         for interface in ("0.0.0.0", "::", "10.1.2.3"):
-            self.assertEqual(self.open_for(interface=interface), message + "read and publish")
-        self.assertEqual(self.open_for(grpc_interface="0.0.0.0"), message + "publish")
-        self.assertEqual(self.open_for(interface="0.0.0.0", grpc_interface="127.0.0.1"), message + "read")
+            self.assertRegex(
+                self.refusal(interface=interface),
+                "could read .* and publish.*: use --token-file .* and --publish-token-file .* --allow-anonymous",
+            )
 
-    def test_an_open_interface_with_tokens_is_no_warning(self) -> None:
-        self.assertEqual(self.open_for(interface="0.0.0.0", token_file=str(TOKENS)), "")
-        self.assertIn("can read", self.open_for(interface="0.0.0.0", publish_token_file=str(TOKENS)))
+    def test_each_port_is_judged_alone(self) -> None:
+        self.assertRegex(self.refusal(grpc_interface="::"), "could publish.*: use --publish-token-file")
+        self.assertEqual(self.refusal(grpc_interface="::", publish_token_file=str(TOKENS)), "")
+        self.assertIn("read on the HTTP port: use", self.refusal(interface="::", grpc_interface="::1"))
+        self.assertIn("read on the HTTP port: use", self.refusal(interface="::", publish_token_file=str(TOKENS)))
+        self.assertEqual(self.refusal(interface="::", **PROTECTED), "")
+
+    def test_a_proxy_opens_both_ports(self) -> None:
+        self.assertRegex(self.refusal(trusted_proxies="::1"), "^through --trusted-proxies, .* read .* and publish")
+        self.assertEqual(self.refusal(trusted_proxies="::1", **PROTECTED), "")
+
+    def test_allow_anonymous_accepts_open_ports_only_if_it_is_true(self) -> None:
+        self.assertEqual(self.refusal(interface="::", trusted_proxies="::1", allow_anonymous="true"), "")
+        for text in ("false", "0"):
+            self.assertIn("anyone could", self.refusal(interface="::", allow_anonymous=text))
+
+    def test_tokens_for_viewers_alone_are_refused_even_with_allow_anonymous(self) -> None:
+        for more in ({}, {"allow_anonymous": "true"}):
+            self.assertIn("use --publish-token-file", self.refusal(token_file=str(TOKENS), **more))
 
 
 class TlsTests(TestCase):
@@ -383,18 +390,18 @@ class TlsTests(TestCase):
         return str(raised.exception)
 
     def test_a_certificate_with_its_key_is_accepted_with_and_without_a_client_ca(self) -> None:
-        options = {"tls-cert": self.cert, "tls-key": self.key, "interface": "0.0.0.0"}
+        options = {"tls-cert": self.cert, "tls-key": self.key, "interface": "0.0.0.0"} | PROTECTED
         config = Config.read(options, {})
         self.assertEqual((config.tls_cert, config.tls_key), (Path(self.cert).absolute(), Path(self.key).absolute()))
         self.assertEqual(Config.read(options | {"tls-client-ca": self.ca}, {}).tls_client_ca, Path(self.ca).absolute())
 
     def test_tls_alone_is_no_access_control_and_a_client_ca_protects_only_publishing(self) -> None:
         options = {"tls-cert": self.cert, "tls-key": self.key, "interface": "0.0.0.0"}
-        [warning] = Config.read(options, {}).warnings()
-        self.assertRegex(warning, "requires TLS but no token: any client can read and publish$")
-        [warning] = Config.read(options | {"tls-client-ca": self.ca}, {}).warnings()
-        self.assertRegex(warning, "any client can read$")
-        self.assertEqual(Config.read(options | {"token-file": str(TOKENS)}, {}).warnings(), [])
+        self.assertRegex(self.refusal(**options), "could read .* and publish")
+        options["tls-client-ca"] = self.ca
+        self.assertIn("read on the HTTP port: use --token-file (VIZD_TOKEN_FILE);", self.refusal(**options))
+        # Nodes then need their certificate and one of these tokens.
+        self.assertEqual(Config.read(options | {"token-file": str(TOKENS)}, {}).publish_token_file, TOKENS)
 
     def test_incomplete_sets_of_options_are_refused(self) -> None:
         self.assertIn("--tls-cert is given and --tls-key is not", self.refusal(tls_cert=self.cert))
@@ -525,7 +532,7 @@ class CommandLineTests(SynchronousTestCase):
     def test_help_shows_every_option_with_its_variable_and_default(self) -> None:
         text = " ".join(Options().getUsage(width=10_000).split())
         for option in OPTIONS:
-            self.assertIn(f"--{option.name}=", text)
+            self.assertIn(f"--{option.name}" + (" " if option.is_flag else "="), text)
             self.assertIn(f"[{option.variable}]", text)
             if option.name not in WITHOUT_DEFAULT:
                 self.assertIn(f"[default: {option.default or ''}", text)

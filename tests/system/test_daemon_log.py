@@ -22,6 +22,7 @@ from tests.support.events.protobuf import event_of
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, hear_events, run_to_end
+from tests.support.tokens import both_ports, token_named
 from tests.support.waiting import wait_until
 from vizd import __version__
 from vizd.client.api import Api
@@ -30,7 +31,7 @@ from vizd.client.errors import DaemonError
 
 _LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warn|error|critical) +(\S+) +\S.*")
 SECRET = "s3cr3tT0kenThatNobodyMaySee"
-TOKEN = "theRealTokenOfThisDaemon"
+TOKEN = token_named("real")
 
 
 class JournalCase(SynchronousTestCase):
@@ -212,7 +213,7 @@ class TextTests(JournalCase):
             "--port=0",
             "--grpc-port=0",
             "--log-level=warn",
-            "--interface=::",
+            "--allowed-hosts=.example.org",
         ]
         process = Child(command, cwd=place.name, env=environment(), stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.stdout.close)
@@ -226,7 +227,7 @@ class TextTests(JournalCase):
         process.terminate()
         self.assertEqual(process.wait(TIMEOUT_S), 0)
         [line] = path.read_text().splitlines()
-        self.assertRegex(line, r"^\S+Z warn  service   .*neither a token nor TLS")
+        self.assertRegex(line, r"^\S+Z warn  service   .*is not a wildcard")
         self.assertEqual(process.stdout.read(), "")
 
 
@@ -251,7 +252,7 @@ class SecretTests(JournalCase):
         tokens = Path(place.name) / "tokens"
         tokens.write_text(f"{TOKEN}\n")
         for form in ("text", "json"):
-            daemon = self.start("--token-file", str(tokens), "--log-level", "debug", "--log-format", form)
+            daemon = self.start(*both_ports(tokens), "--log-level", "debug", "--log-format", form)
             self.bring(daemon, SECRET)
             self.bring(daemon, TOKEN)
             daemon.process.send_signal(signal.SIGTERM)

@@ -15,11 +15,12 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, close_of, run_to_end
+from tests.support.tokens import token_named
 from tests.support.web.secure_client import threaded_client_context
 from vizd.config.options import OPTIONS
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse
 
-TOKENS = {"token": "a-token-of-a-viewer", "publish-token": "a-token-of-a-node"}
+TOKENS = {"token": token_named("viewer"), "publish-token": token_named("node")}
 
 
 class GuardedTests(SynchronousTestCase):
@@ -58,7 +59,8 @@ class GuardedTests(SynchronousTestCase):
         self.assertEqual(
             set(given), {option.name for option in OPTIONS} - {"demo-file", "data-dir", "default-data-dir", "watch"}
         )
-        ended = run_to_end("--check", *(text for name, value in given.items() for text in (f"--{name}", value)))
+        flags = {option.name for option in OPTIONS if option.is_flag}
+        ended = run_to_end("--check", *(f"--{name}" if name in flags else f"--{name}={given[name]}" for name in given))
         self.assertEqual((ended.returncode, ended.stdout), (0, "vizd: the configuration is valid\n"), ended.stderr)
 
     def test_sigterm_drains_encrypted_clients_and_publishers_in_time(self) -> None:

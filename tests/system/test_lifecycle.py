@@ -238,15 +238,16 @@ class StartTests(SynchronousTestCase):
         self.assertEqual(daemon.end(), 0)
 
     def test_an_interface_of_another_machine_is_an_error_of_one_line_that_names_it(self) -> None:
-        self.assert_one_line("192.0.2.1", "--interface", "192.0.2.1", "--port", "0", "--grpc-port", "0")
-        self.assert_one_line(
-            "192.0.2.1", "--interface", "192.0.2.1", "--grpc-interface", "127.0.0.1", "--port", "0", "--grpc-port", "0"
-        )
+        options = ("--interface", "192.0.2.1", "--port", "0", "--grpc-port", "0", "--allow-anonymous")
+        self.assert_one_line("192.0.2.1", *options)
+        self.assert_one_line("192.0.2.1", *options, "--grpc-interface", "127.0.0.1")
 
     def test_an_invalid_option_or_variable_is_an_error_of_one_line_that_names_it(self) -> None:
         self.assert_one_line("--port: 'x'", "--port", "x")
         self.assert_one_line("VIZD_COALESCE_MS: '5'", VIZD_COALESCE_MS="5")
         self.assert_one_line("--nonsense", "--nonsense")
+        self.assert_one_line("use VIZD_TOKEN_FILE", VIZD_TOKENFILE="tokens")
+        self.assert_one_line("--allow-anonymous", "--interface", "0.0.0.0", "--check")
         self.assert_one_line("--port: 'x'", "--port", "x", "--check")
 
     def test_check_prints_the_result_and_exits_with_0(self) -> None:
@@ -256,16 +257,16 @@ class StartTests(SynchronousTestCase):
         self.assertEqual(ended.stdout, "vizd: the configuration is valid\n")
 
     def test_check_names_variables_without_effect_and_ignores_those_of_kubernetes(self) -> None:
-        ended = run_to_end("--check", VIZD_TOKENFILE="tokens", VIZD_PORT="tcp://10.96.0.7:9090")
+        ended = run_to_end("--check", VIZD_TOKEN="x", VIZD_PORT="tcp://10.96.0.7:9090")
         self.assertEqual(ended.returncode, 0)
-        self.assertEqual(ended.stderr, "vizd: warning: VIZD_TOKENFILE has no effect: did you mean VIZD_TOKEN_FILE?\n")
+        self.assertEqual(ended.stderr, "vizd: warning: VIZD_TOKEN has no effect: did you mean VIZD_TOKEN_FILE?\n")
 
     def test_variables_without_effect_are_logged_once(self) -> None:
-        daemon = Daemon(VIZD_TOKENFILE="tokens", VIZD_SERVICE_HOST="10.96.0.7", VIZD_PORT="tcp://10.96.0.7:9090")
+        daemon = Daemon(VIZD_TOKEN="x", VIZD_SERVICE_HOST="10.96.0.7", VIZD_PORT="tcp://10.96.0.7:9090")
         self.addCleanup(daemon.kill)
         self.assertEqual(daemon.end(), 0)
         [line] = [line for line in daemon.lines if "has no effect" in line]
-        self.assertRegex(line, r" warn  .* VIZD_TOKENFILE .*VIZD_TOKEN_FILE")
+        self.assertRegex(line, r" warn  .* VIZD_TOKEN .*VIZD_TOKEN_FILE")
         [line] = [line for line in daemon.lines if "Kubernetes" in line]
         self.assertRegex(line, r" info  .* ignored VIZD_PORT,")
 
@@ -299,7 +300,7 @@ class StartTests(SynchronousTestCase):
         text = " ".join(ended.stdout.split())
         self.assertEqual(ended.returncode, 0)
         for option in OPTIONS:
-            self.assertIn(f"--{option.name}=", text)
+            self.assertIn(f"--{option.name}" + (" " if option.is_flag else "="), text)
             self.assertIn(f"[{option.variable}]", text)
 
     def test_the_environment_is_read(self) -> None:
@@ -310,10 +311,9 @@ class StartTests(SynchronousTestCase):
         daemon.wait_for(r"listening: http://127\.0\.0\.1:\d+ and gRPC on 127\.0\.0\.1:\d+")
         self.assertEqual(daemon.end(), 0)
 
-    def test_an_open_interface_without_token_and_tls_is_logged(self) -> None:
-        daemon = Daemon("--interface", "0.0.0.0")
+    def test_an_open_interface_that_allows_anonymous_clients_is_logged(self) -> None:
+        daemon = Daemon("--interface", "0.0.0.0", "--allow-anonymous")
         self.addCleanup(daemon.kill)
-        daemon.wait_for("neither a token nor TLS")
         if has_ipv6_loopback():  # gRPC also opens IPv6, and the log says so.
             socket.create_connection(("::1", daemon.grpc_port)).close()
             daemon.wait_for(r"http://0\.0\.0\.0:\d+ and gRPC on 0\.0\.0\.0:\d+,\[::\]:\d+")

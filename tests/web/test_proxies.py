@@ -23,10 +23,12 @@ from tests.support.events.protobuf import event_of
 from tests.support.page.chromium import open_page
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
 from tests.support.processes.reverse_proxies import EXAMPLES, HAProxy, Nginx
+from tests.support.tokens import both_ports
 from tests.support.web.secure_client import threaded_client_context
 from vizd.client.publisher import Publisher
 
 TOKEN = "Viewers-token_0123456789"
+BEARER = {"Authorization": f"Bearer {TOKEN}"}
 CLIENTS = ("127.0.0.2", "127.0.0.3")
 """Addresses of two clients on this machine."""
 
@@ -65,7 +67,9 @@ class ExampleTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.authority = Authority(Path(self.mktemp()).absolute())
         self.cert, self.key = self.authority.signed("localhost", "vizd.example", "127.0.0.1")
-        self.daemon = Daemon("--allowed-hosts", "vizd.example", "--trusted-proxies", "127.0.0.1")
+        tokens = Path(self.mktemp())
+        tokens.write_text(TOKEN)
+        self.daemon = Daemon("--allowed-hosts", "vizd.example", "--trusted-proxies", "127.0.0.1", *both_ports(tokens))
         self.addCleanup(self.daemon.kill)
         self.daemons = {
             "127.0.0.1:9090": f"127.0.0.1:{self.daemon.http_port}",
@@ -97,7 +101,10 @@ class ExampleTests(SynchronousTestCase):
         shards = ",".join(map(str, range(10_000)))
         context = threaded_client_context(self.authority.path)
         with connect(
-            f"wss://localhost:{http_port}/ws/events?shards={shards}", ssl=context, open_timeout=TIMEOUT_S
+            f"wss://localhost:{http_port}/ws/events?shards={shards}",
+            ssl=context,
+            open_timeout=TIMEOUT_S,
+            additional_headers=BEARER,
         ) as ws:
             self.assertEqual(hear(ws)["type"], "connected")
 
@@ -106,8 +113,9 @@ class ExampleTests(SynchronousTestCase):
         own = f"vizd.example:{http_port}"
         origin = f"https://{own}"
         for target in ("/", "/static/main.js", "/api/stats"):
-            status, headers, _ = get(http_port, target, tls=context, Host=own, Origin=origin)
+            status, headers, _ = get(http_port, target, tls=context, Host=own, Origin=origin, **BEARER)
             self.assertEqual((status, headers["Access-Control-Allow-Origin"]), (200, origin), target)
+        self.assertEqual(get(http_port, "/api/stats", tls=context, Host=own)[0], 401)
 
         # A client can't choose its address.
         lies = {"X-Forwarded-For": "203.0.113.1", "Forwarded": "for=203.0.113.2"}
@@ -115,17 +123,21 @@ class ExampleTests(SynchronousTestCase):
         with (
             socket.create_connection(("127.0.0.1", http_port), TIMEOUT_S, (CLIENTS[0], 0)) as raw,
             connect(
-                f"wss://{own}/ws/events?json=true", sock=raw, ssl=ws_context, origin=origin, additional_headers=lies
+                f"wss://{own}/ws/events?json=true",
+                sock=raw,
+                ssl=ws_context,
+                origin=origin,
+                additional_headers=lies | BEARER,
             ) as ws,
         ):
             self.assertEqual(hear(ws)["type"], "connected")
-            [client] = self.daemon.get("/api/stats")[1]["clients"]
+            [client] = self.daemon.get("/api/stats", **BEARER)[1]["clients"]
             self.assertTrue(client["peer"].startswith(f"{CLIENTS[0]} through "), client)
         self.daemon.wait_for(rf"{CLIENTS[0]} through \S+ disconnected")
 
         # More than nginx's default limit for a request.
         channel_credentials = grpc.ssl_channel_credentials(self.authority.path.read_bytes())
-        publisher = Publisher(f"localhost:{grpc_port}", 1, "node-1", credentials=channel_credentials)
+        publisher = Publisher(f"localhost:{grpc_port}", 1, "node-1", token=TOKEN, credentials=channel_credentials)
         publisher.start()
         try:
             count = 40_000
@@ -133,7 +145,7 @@ class ExampleTests(SynchronousTestCase):
             self.assertTrue(publisher.flush(TIMEOUT_S), publisher.stats)
         finally:
             publisher.close(0)
-        self.assertGreaterEqual(self.daemon.get("/api/stats")[1]["total_events_received"], count)
+        self.assertGreaterEqual(self.daemon.get("/api/stats", **BEARER)[1]["total_events_received"], count)
 
 
 class MistakeTests(SynchronousTestCase):
@@ -171,7 +183,7 @@ class MistakeTests(SynchronousTestCase):
             self.assertIn("Host header of the browser, with its port", line)
 
     def test_the_page_of_a_trusted_proxy_is_live_without_the_port_in_host(self) -> None:
-        options = ("--allowed-hosts", "vizd.example", "--trusted-proxies", "127.0.0.1")
+        options = ("--allowed-hosts", "vizd.example", "--trusted-proxies", "127.0.0.1", "--allow-anonymous")
         port = self.start(*options, more="proxy_set_header Host $host;")
         own = f"vizd.example:{port}"
         with connect(
@@ -203,7 +215,7 @@ class MistakeTests(SynchronousTestCase):
             "from twisted.scripts.twistd import run; run()"
         )
         twistd = [sys.executable, "-c", five_requests, "-n"]
-        port = self.start("--trusted-proxies", "127.0.0.1", more=forwards, twistd=twistd)
+        port = self.start("--trusted-proxies", "127.0.0.1", "--allow-anonymous", more=forwards, twistd=twistd)
         first, second = CLIENTS
         self.assertEqual([get(port, "/api/stats", first)[0] for _ in range(6)], [200] * 5 + [429])
         self.assertEqual(get(port, "/api/stats", second)[0], 200)
@@ -214,7 +226,7 @@ class MistakeTests(SynchronousTestCase):
         tokens.write_text(f"{TOKEN}\n")
         passwords = Path(self.mktemp()).absolute()
         passwords.write_text("ann:{PLAIN}secret\n")
-        port = self.start("--token-file", str(tokens), more=f'auth_basic "x"; auth_basic_user_file {passwords};')
+        port = self.start(*both_ports(tokens), more=f'auth_basic "x"; auth_basic_user_file {passwords};')
         login = {"Authorization": "Basic " + base64.b64encode(b"ann:secret").decode()}
         status, _, body = get(port, "/api/stats", **login)
         self.assertEqual(status, 401)

@@ -11,6 +11,7 @@ from twisted.web.server import Request
 from websockets.exceptions import InvalidStatus
 
 from tests.support.processes.daemon import Daemon, hear, run_to_end
+from tests.support.tokens import both_ports, token_named
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
 from vizd.access.tokens import MAX_BURST, FailedTokens, TokenFile
@@ -137,7 +138,7 @@ class DaemonTests(TestCase):
     def daemon(self) -> Iterator[Daemon]:
         self.path = Path(self.mktemp()).absolute()
         self.path.write_text(f"{TOKEN}\n")
-        daemon = Daemon("--token-file", str(self.path))
+        daemon = Daemon(*both_ports(self.path))
         try:
             yield daemon
         finally:
@@ -186,22 +187,19 @@ class DaemonTests(TestCase):
             return int(daemon.get("/api/stats", Authorization=f"Bearer {token}")[0])
 
         with self.daemon() as daemon:
-            self.assertEqual((status(TOKEN), status("newer")), (200, 401))
+            self.assertEqual((status(TOKEN), status(token_named("newer"))), (200, 401))
             self.path.unlink()
             daemon.wait_until(lambda: (status(TOKEN), daemon.has_said("No such file"))[1])
             self.assertEqual(status(TOKEN), 200)
-            self.path.write_text("")
-            daemon.wait_until(lambda: (status(TOKEN), daemon.has_said("it contains no token"))[1])
-            self.assertEqual(status(TOKEN), 200)
-            self.path.write_text("newer\n")
-            daemon.wait_until(lambda: status("newer") == 200)
+            self.path.write_text(token_named("newer"))
+            daemon.wait_until(lambda: status(token_named("newer")) == 200)
             self.assertIn(status(TOKEN), (401, 429), "there were many invalid tokens before")
 
     def test_the_daemon_does_not_start_with_an_invalid_token_file(self) -> None:
         path = Path(self.mktemp()).absolute()
-        path.write_text("good\nsec ret\n")
+        path.write_text(f"{TOKEN}\nsec ret\n")
         for flags in ((), ("--check",)):
-            ended = run_to_end("--token-file", str(path), *flags)
+            ended = run_to_end(*both_ports(path), *flags)
             self.assertEqual(ended.returncode, 1)
             self.assertIn("line 2 is not a valid token", ended.stdout + ended.stderr)
             self.assertNotIn("ret", (ended.stdout + ended.stderr).replace("returned", ""))

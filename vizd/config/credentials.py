@@ -86,7 +86,7 @@ class Credentials:
         :raises ValueError: a file has become invalid since ``config`` was read; the message names it.
         """
         viewers = _read_tokens(config.token_file)
-        # By default both ports use the same file, which is then watched only once.
+        # If both ports use the same file, it is watched only once.
         publishers = viewers
         if config.publish_token_file != config.token_file:
             publishers = _read_tokens(config.publish_token_file)

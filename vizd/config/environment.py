@@ -1,19 +1,23 @@
 """Reads environment variables, and finds those that have the daemon's prefix ``VIZD_`` but are not its options.
 
 For a Service named ``vizd``, Kubernetes sets such variables in every pod. It calls them *service links*, and one
-even has the name of an option: ``VIZD_PORT=tcp://10.0.0.1:9090``. Other unknown variables are probably typing errors.
+even has the name of an option: ``VIZD_PORT=tcp://10.0.0.1:9090``. Other unknown variables are typing errors, or belong
+to other programs.
 
-This module only uses the standard library, so that ``vizd.health_check`` starts fast.
+This module loads only the standard library, so that ``vizd.health_check`` starts fast.
 """
 
 import difflib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
+from vizd.util.name_hints import mistyped_name
+
 __all__ = [
     "has_comment",
     "is_quoted",
     "is_service_link",
+    "mistyped_variables",
     "rust_log_level",
     "service_links",
     "unknown_variables",
@@ -34,6 +38,8 @@ _REPLACEMENTS = {
     "VIZD_ENABLE_CORS": "use VIZD_ALLOWED_ORIGINS for the sites whose pages may connect",
     "VIZD_HOST": "use VIZD_INTERFACE",
     "VIZD_HTTP_PORT": "use VIZD_PORT",
+    "VIZD_REDIS_HOST": "the host is a part of VIZD_REDIS_URL",
+    "VIZD_REDIS_PASSWORD": "the password is a part of VIZD_REDIS_URL",
     "VIZD_CHECK": "use the option --check",
     "VIZD_DEMO": "use the option --demo",
 }
@@ -89,17 +95,34 @@ def service_links(environment: Mapping[str, str], known: Iterable[str]) -> list[
     return [name for name in known if is_service_link(environment.get(name, ""))]
 
 
+def mistyped_variables(environment: Mapping[str, str], known: Collection[str]) -> dict[str, str]:
+    """Return the names that are typing errors, each with the right one. An empty variable counts as not set.
+
+    :param known: the variables of all options.
+    """
+    known_suffixes = [variable.removeprefix(_PREFIX) for variable in known]
+    meant_names = {}
+    for name in _unknown_names(environment, known):
+        meant_suffix = mistyped_name(name.removeprefix(_PREFIX), known_suffixes)
+        if meant_suffix is not None and variable_text(environment, name) is not None:
+            meant_names[name] = _PREFIX + meant_suffix
+    return meant_names
+
+
 def unknown_variables(environment: Mapping[str, str], known: Collection[str]) -> Iterator[str]:
     """Yield a message for each variable that has no effect, with the one that was probably meant.
 
     :param known: the variables of all options.
     """
-    for name in sorted(environment):
-        if not name.startswith(_PREFIX) or name in known:
-            continue
-        if _SERVICE_VARIABLE.fullmatch(name) or is_service_link(environment[name]):
-            continue
+    for name in _unknown_names(environment, known):
         yield f"{name} has no effect: {_advice(name, known)}"
+
+
+def _unknown_names(environment: Mapping[str, str], known: Collection[str]) -> Iterator[str]:
+    for name in sorted(environment):
+        is_of_kubernetes = _SERVICE_VARIABLE.fullmatch(name) or is_service_link(environment[name])
+        if name.startswith(_PREFIX) and name not in known and not is_of_kubernetes:
+            yield name
 
 
 def _advice(name: str, known: Collection[str]) -> str:

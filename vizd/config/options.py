@@ -13,9 +13,9 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from vizd.access.forwarded import Network, parse_network
-from vizd.access.hosts import WILDCARDS, Origin, is_allowed_host, parse_host, parse_origin
+from vizd.access.hosts import WILDCARDS, Origin, join_address, parse_host, parse_origin
 from vizd.config import parsers
-from vizd.config.environment import has_comment, is_quoted, rust_log_level, variable_text
+from vizd.config.environment import has_comment, is_quoted, mistyped_variables, rust_log_level, variable_text
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.watch.address import NodeAddress, parse_addresses
@@ -44,6 +44,7 @@ class Option:
     :ivar parse: converts the text to the value; raises ``ValueError`` with a description of valid values.
     :ivar default: as text; ``None`` if there is none, or ``help`` describes it.
     :ivar is_secret: the text can contain a password, so messages do not repeat it.
+    :ivar is_flag: it takes no value on the command line. Only its variable has one.
     :ivar parse_all: converts all texts of an option whose repetitions add up. Of any other, the last one counts.
     """
 
@@ -53,6 +54,7 @@ class Option:
     help: str
     default: str | None = None
     is_secret: bool = False
+    is_flag: bool = False
     parse_all: Callable[[Sequence[str]], Any] | None = None
 
     @property
@@ -70,10 +72,13 @@ class Option:
 
         :raises ConfigError: the value is invalid.
         """
-        if options.get(self.name) is not None:
-            return self._parse_from(f"--{self.name}", str(options[self.name]))
+        # Twisted gives 1 for a flag that is on the command line, and 0 for one that is not.
+        given = options.get(self.name)
+        if given is not None and not (self.is_flag and given == 0):
+            return self._parse_from(f"--{self.name}", str(given))
         text = variable_text(environment, self.variable)
         if text is not None:
+            self._check_shell_syntax(text)
             return self._parse_from(self.variable, text)
         if self.default is not None:
             return self.parse(self.default)
@@ -84,8 +89,20 @@ class Option:
             return self.parse(text.strip())
         except ValueError as error:
             shown = "its value" if self.is_secret else repr(text[:_MAX_SHOWN_CHARS])
-            advice = "".join(f"; {each}" for each in _shell_syntax_advice(text))
-            raise ConfigError(f"{source}: {shown} is wrong: {error}{advice}") from None
+            raise ConfigError(f"{source}: {shown} is wrong: {error}") from None
+
+    def _check_shell_syntax(self, text: str) -> None:
+        """Refuse the text of a variable if a shell would have removed a part of it."""
+        if is_quoted(text):
+            advice = _QUOTES_ADVICE
+        elif has_comment(text):
+            advice = _COMMENT_ADVICE
+        else:
+            return
+        if self.parse is parsers.directory:
+            literal_path = str(Path(text).absolute())
+            advice += f"; if an earlier start has stored data in {literal_path!r}, move it to the right directory"
+        raise ConfigError(f"{self.variable}: {advice}")
 
 
 OPTIONS = (
@@ -175,7 +192,8 @@ OPTIONS = (
     Option(
         "allowed-hosts",
         parsers.list_of(parse_host),
-        help="further host names of the daemon, separated by commas, in addition to localhost and its interface",
+        help="further host names of the daemon, separated by commas, in addition to localhost, its interface and the"
+        " host of --public-url",
     ),
     Option(
         "trusted-proxies",
@@ -187,7 +205,14 @@ OPTIONS = (
     Option(
         "publish-token-file",
         parsers.token_file,
-        help="file with one token per line; nodes must send one of them [default: as --token-file]",
+        help="file with one token per line; nodes must send one of them, as must vizctl to forget and to silence",
+    ),
+    Option(
+        "allow-anonymous",
+        parsers.boolean,
+        default="false",
+        help="start although other machines can reach a port that needs no token; tokens that are given still apply",
+        is_flag=True,
     ),
     Option(
         "tls-cert",
@@ -323,6 +348,7 @@ class Config:
     trusted_proxies: frozenset[Network]
     token_file: Path | None
     publish_token_file: Path | None
+    allow_anonymous: bool
     tls_cert: Path | None
     tls_key: Path | None
     tls_client_ca: Path | None
@@ -368,29 +394,28 @@ class Config:
         :param environment: such as ``os.environ``. An empty variable counts as not set, as does one that Kubernetes
             has set to the address of a Service. An empty ``VIZD_DATA_DIR`` also turns ``--default-data-dir`` off.
         :param given: all texts of each option, in order. ``options`` has only the last one.
-        :raises ConfigError: a value is invalid, or values can't be combined.
+        :raises ConfigError: a value is invalid, a variable is mistyped, or values can't be combined.
         """
+        _check_variable_names(environment)
         rust_level = rust_log_level(environment)
         if rust_level is not None and variable_text(environment, "VIZD_LOG_LEVEL") is None:
             environment = {**environment, "VIZD_LOG_LEVEL": rust_level}
         values = {option.attribute: option.read(options, environment) for option in OPTIONS}
-        warnings = (*_add_repetitions(values, given or {}), *_shell_syntax_warnings(options, environment))
+        warnings = _add_repetitions(values, given or {})
         _fill_in_defaults(values, environment)
         config = cls(**values, demo=bool(options.get("demo")), reading_warnings=warnings)
         _check_ports(config)
         _check_storage(config)
         _check_tls(config)
         _check_own_publishers(config)
+        _check_access(config)
         return config
 
     def warnings(self) -> list[str]:
         """Return a line for each setting that is valid but probably not intended."""
         return [
             *self.reading_warnings,
-            *_access_warnings(self),
             *_allowed_host_warnings(self),
-            *_public_url_warnings(self),
-            *_token_warnings(self),
             *_certificate_warnings(self),
             *_receiver_warnings(self),
         ]
@@ -425,21 +450,12 @@ def _add_repetitions(values: dict[str, Any], given: _Given) -> tuple[str, ...]:
     return tuple(warnings)
 
 
-def _shell_syntax_warnings(options: Mapping[str, Any], environment: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each variable that is valid although it has quotes or a comment, such as a path."""
-    for option in OPTIONS:
-        text = variable_text(environment, option.variable)
-        if options.get(option.name) is None and text is not None:
-            # The value stays as it is: a log may already be stored under this name.
-            yield from (f"{option.variable}: {advice}" for advice in _shell_syntax_advice(text))
-
-
-def _shell_syntax_advice(text: str) -> Iterator[str]:
-    """Yield advice for each part of a value that a shell would have removed. It does not repeat the value."""
-    if is_quoted(text):
-        yield _QUOTES_ADVICE
-    if has_comment(text):
-        yield _COMMENT_ADVICE
+def _check_variable_names(environment: Mapping[str, str]) -> None:
+    """Refuse typing errors, because the daemon would run without the setting, such as its tokens or its store."""
+    meant_names = mistyped_variables(environment, [option.variable for option in OPTIONS])
+    if meant_names:
+        problems = (f"{typed} is not a variable of the daemon: use {meant}" for typed, meant in meant_names.items())
+        raise ConfigError("; ".join(problems))
 
 
 # Defaults that can't be written as a text, or that depend on other options.
@@ -454,17 +470,32 @@ def _fill_in_defaults(values: dict[str, Any], environment: Mapping[str, str]) ->
         values["grpc_interface"] = _listen_addresses(values["grpc_interface"])
 
     defaults = {
-        "publish_token_file": values["token_file"],
         "allowed_hosts": frozenset(),
         "trusted_proxies": frozenset(),
         "insight_config": Thresholds(),
     }
+    # A viewer has no certificate, so here the token of one is not enough to publish.
+    if values["tls_client_ca"] is not None:
+        defaults["publish_token_file"] = values["token_file"]
     # An empty VIZD_DATA_DIR asks for a log in memory, although a service file has given a default directory.
     if values["redis_url"] is None and "VIZD_DATA_DIR" not in environment:
         defaults["data_dir"] = values["default_data_dir"]
     for name, default in defaults.items():
         if values[name] is None:
             values[name] = default
+    values["allowed_hosts"] |= _public_hosts(values["public_url"])
+
+
+def _public_hosts(public_url: str | None) -> frozenset[str]:
+    """Return the host of ``--public-url`` as an allowed host, so that the links in notifications work."""
+    host = urlsplit(public_url or "").hostname
+    if host is None:
+        return frozenset()
+    try:
+        return frozenset({parse_host(join_address(host, 0))})
+    except ValueError:
+        # A valid URL can have a host that no request can name, such as one that ends with two dots.
+        return frozenset()
 
 
 def _listen_addresses(interface: str | None) -> tuple[str, ...]:
@@ -548,56 +579,49 @@ def _check_own_publishers(config: Config) -> None:
             )
 
 
-# Settings that work, but are probably not intended.
-
-
-def _access_warnings(config: Config) -> Iterator[str]:
-    allowed_to_anyone = []
-    if _is_exposed(config.interface) and config.token_file is None:
-        allowed_to_anyone.append("read")
-    # ``--tls-client-ca`` protects only the gRPC port.
-    if _is_exposed(config.grpc_interface) and config.publish_token_file is None and config.tls_client_ca is None:
-        allowed_to_anyone.append("publish")
-    if allowed_to_anyone:
-        # A certificate of the server encrypts, and keeps nobody out.
-        lacking = "neither a token nor TLS" if config.tls_cert is None else "TLS but no token"
-        yield (
-            f"this daemon can be reached from other machines, and requires {lacking}:"
-            f" any client can {' and '.join(allowed_to_anyone)}"
+def _check_access(config: Config) -> None:
+    """Check that viewers cannot publish, and that other machines need a token or a certificate on each port."""
+    # ``--tls-client-ca`` protects only the gRPC port. The certificate of the server encrypts, and keeps nobody out.
+    is_grpc_protected = config.publish_token_file is not None or config.tls_client_ca is not None
+    if config.token_file is not None and not is_grpc_protected:
+        raise ConfigError(
+            "--token-file is given and --publish-token-file is not: use --publish-token-file"
+            " (VIZD_PUBLISH_TOKEN_FILE) with tokens for the nodes, or with the same file if every viewer may also"
+            " publish, silence and forget"
         )
+    if config.allow_anonymous:
+        return
+    open_ports = []
+    remedies = []
+    if config.token_file is None and _is_exposed(config.interface, config):
+        open_ports.append("read on the HTTP port")
+        remedies.append("--token-file (VIZD_TOKEN_FILE)")
+    if not is_grpc_protected and _is_exposed(config.grpc_interface, config):
+        open_ports.append("publish, silence and forget on the gRPC port")
+    if not open_ports:
+        return
+    # Also if only the HTTP port is exposed, because ``--token-file`` alone would be refused next.
+    if not is_grpc_protected:
+        remedies.append("--publish-token-file (VIZD_PUBLISH_TOKEN_FILE)")
+    way = "through --trusted-proxies" if config.trusted_proxies else "from other machines"
+    raise ConfigError(
+        f"{way}, anyone could {', and '.join(open_ports)}: use {' and '.join(remedies)}; or, if only trusted clients"
+        " can reach the daemon, --allow-anonymous (VIZD_ALLOW_ANONYMOUS=true)"
+    )
 
 
-def _is_exposed(addresses: tuple[str, ...]) -> bool:
-    """Return whether other machines can reach a port on these addresses."""
-    return any(not ipaddress.ip_address(address).is_loopback for address in addresses)
+def _is_exposed(addresses: tuple[str, ...], config: Config) -> bool:
+    """Return whether other machines can reach a port on these addresses, directly or through a proxy."""
+    return bool(config.trusted_proxies) or any(not ipaddress.ip_address(address).is_loopback for address in addresses)
+
+
+# Settings that work, but are probably not intended.
 
 
 def _allowed_host_warnings(config: Config) -> Iterator[str]:
     for host in sorted(config.allowed_hosts):
         if host.startswith(".") or host in WILDCARDS:
             yield f"--allowed-hosts: {host!r} is not a wildcard: list each name or address that clients use"
-
-
-def _public_url_warnings(config: Config) -> Iterator[str]:
-    if config.public_url is None:
-        return
-    try:
-        host = parse_host(urlsplit(config.public_url).netloc)
-    except ValueError:
-        # ``--allowed-hosts`` would refuse it, so there is no advice.
-        return
-    if not is_allowed_host(host, config.allowed_hosts, config.interface):
-        entry = f"[{host}]" if ":" in host else host
-        yield f"links to --public-url get 403, unless a proxy replaces the Host header: add {entry} to --allowed-hosts"
-
-
-def _token_warnings(config: Config) -> Iterator[str]:
-    for path in dict.fromkeys((config.token_file, config.publish_token_file)):
-        if path is None:
-            continue
-        from vizd.access.tokens import TokenFile
-
-        yield from TokenFile(path).warnings()
 
 
 def _certificate_warnings(config: Config) -> Iterator[str]:

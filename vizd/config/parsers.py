@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from vizd.diagnosis.findings.thresholds import Thresholds
 
 __all__ = [
+    "boolean",
     "certificates_file",
     "cluster_name",
     "directory",
@@ -82,6 +83,12 @@ def one_of(*words: str, synonyms: Mapping[str, str] | None = None) -> Callable[[
         return word
 
     return parse
+
+
+def boolean(text: str) -> bool:
+    """Return the value of a flag, in the words that configuration files use for it."""
+    synonyms = dict.fromkeys(("1", "yes", "on"), "true") | dict.fromkeys(("0", "no", "off"), "false")
+    return one_of("true", "false", synonyms=synonyms)(text) == "true"
 
 
 def list_of(parse_item: Callable[[str], Any]) -> Callable[[str], frozenset[Any]]:
