@@ -1,5 +1,6 @@
 """Access control of the gRPC port: tokens, rates and concurrent calls."""
 
+import queue
 import threading
 from pathlib import Path
 from typing import Any
@@ -7,13 +8,16 @@ from typing import Any
 import grpc
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2
+from twisted.internet.task import Clock
 from twisted.trial.unittest import TestCase
 
 from tests.support.durations import timed
 from tests.support.grpc.channels import close_channel
 from tests.support.grpc.server import PATIENCE_S, PUBLISH, Node, ServerTests, channel_to
+from tests.support.tokens import token_named
 from vizd.access.forwarded import parse_network
-from vizd.access.tokens import TokenFile
+from vizd.access.token_holders import REVOKED
+from vizd.access.tokens import REVOKE_AFTER_S, TokenFile
 from vizd.ingest.access import AccessRules, peer_address
 from vizd.ingest.limits import Limits
 from vizd.ingest.reflection import REFLECTION_SERVICES
@@ -34,7 +38,8 @@ class Tokens(ServerTests):
     def access(self) -> AccessRules:
         self.path = Path(self.mktemp())
         self.path.write_text(TOKEN)
-        self.tokens = TokenFile(self.path)
+        self.clock = Clock()
+        self.tokens = TokenFile(self.path, self.clock.seconds)
         return AccessRules(self.tokens)
 
     def refused(self, *metadata: tuple[str, str]) -> str:
@@ -79,15 +84,34 @@ class Tokens(ServerTests):
         self.daemon.until(lambda: self.daemon.comings_and_goings(1) == [True], "the other connect is stored")
         self.assertEqual(self.daemon.comings_and_goings(7), [])
 
-    def test_changed_tokens_apply_to_new_streams_and_open_ones_stay_open(self) -> None:
-        old = self.connected()
-        self.path.write_text("another-one")
+    def revoke(self, *, keep: str) -> None:
+        self.path.write_text(keep)
         self.tokens.reload()
+        self.clock.advance(REVOKE_AFTER_S)
+        self.tokens.reload()
+
+    def test_a_revoked_token_loses_its_stream_and_other_streams_stay_open(self) -> None:
+        old = self.connected()
+        old.stored_through(old.send(1))
+        another = token_named("another")
+        self.revoke(keep=another)
         self.refused(bearer(TOKEN))
-        new = Node(self.daemon.port, (bearer("another-one"),))
+        new = Node(self.daemon.port, (bearer(another),))
         self.addCleanup(new.close)
         new.hello(node=2, node_name="two")
-        old.stored_through(old.send(1))
+        self.assertEqual(old.ended(), (UNAUTHENTICATED, REVOKED))
+        new.stored_through(new.send(1))
+
+    def test_a_revoked_token_loses_its_stream_of_reflection(self) -> None:
+        requests: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        self.addCleanup(requests.put, None)
+        requests.put(reflection_pb2.ServerReflectionRequest(list_services="").SerializeToString())
+        method = self.channel().stream_stream(f"/{REFLECTION_SERVICES[0]}/ServerReflectionInfo")
+        answers = method(iter(requests.get, None), metadata=self.metadata, timeout=PATIENCE_S)
+        next(answers)
+        self.revoke(keep="# nobody")
+        error = self.assertRaises(grpc.RpcError, next, answers)
+        self.assertEqual((error.code(), error.details()), (UNAUTHENTICATED, REVOKED))
 
     def test_the_tokens_stay_valid_when_their_file_disappears(self) -> None:
         self.path.unlink()

@@ -308,7 +308,7 @@ class CollectorTests(SynchronousTestCase):
     def test_unusual_close_codes_are_one_series(self) -> None:
         self.server.clients.closes.update({1001: 2, 3000: 1, 4999: 3})
         codes = self.scrape().by("client_closes_total", "code")
-        self.assertEqual((codes["1001"], codes["other"], codes["4008"], len(codes)), (2, 4, 0, 13))
+        self.assertEqual((codes["1001"], codes["other"], codes["4008"], len(codes)), (2, 4, 0, 14))
 
     def test_refusals_by_reason_with_a_limited_number_of_reasons(self) -> None:
         self.admission.refusals["host"] += 3

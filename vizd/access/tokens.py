@@ -3,6 +3,9 @@
 The valid tokens are in a file, one in each line, which the ``Reloader`` reads again when it changes. They are
 kept as digests, and error messages contain the number of a line instead of its text.
 
+A file can be read while it is half written. So a token is *revoked*, which ends its connections, only when the file has
+not listed it for ``REVOKE_AFTER_S``. A valid file applies to new requests at once. An invalid one adds no token.
+
 A valid token is accepted however many invalid ones came from the same address: all clients behind a proxy have one
 address, and an attacker must not be able to lock out the others. The length of a token protects it against guessing.
 """
@@ -15,7 +18,7 @@ import secrets
 import stat
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -25,7 +28,7 @@ from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.reloader import Reloadable
 from vizd.util.text_file import content_lines, decode_text, describe_read_error
 
-__all__ = ["FailedTokens", "TokenFile"]
+__all__ = ["FailedTokens", "TokenFile", "header_digest"]
 
 _logger = Logger("vizd.tokens")
 _failures_logger = Logger("vizd.failures")
@@ -34,8 +37,10 @@ MAX_FILE_BYTES = 64 * 1024
 """256 bytes for each of ``MAX_TOKENS``."""
 MAX_TOKENS = 256
 """One for each person or team. Each received token is compared with all of them, which takes a few microseconds."""
-SHORT_BELOW = 22
-"""A token with fewer characters has less than 128 bits, and causes a warning."""
+MIN_TOKEN_CHARS = 22
+"""A token with fewer characters has less than 128 bits."""
+REVOKE_AFTER_S = 2.5
+"""A program may take 2 s to write the file, and a removed token has to lose its connections within 5 s."""
 LOG_EVERY_S = 60.0
 """How often the same error of the file, or the number of invalid tokens, is logged."""
 FAILURES_PER_S = 1.0
@@ -65,21 +70,28 @@ _CONSONANT_RUN = re.compile("[b-df-hj-np-tv-xz]{5}", re.IGNORECASE)
 _BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
 _FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
 _NO_TOKEN = f"it contains no token; {_FILE_ADVICE}"
+_LINE_ADVICE = "use a token that the command 'openssl rand -hex 32' prints, or put # before a label"
 
 _Stamp = tuple[int, ...]
 """A value that changes when a file is written or replaced."""
 
 
-class _Tokens(NamedTuple):
-    """The digests of the tokens in a file, and the numbers of the lines with a short one or with a heading."""
+class _Content(NamedTuple):
+    """What a token file contains.
 
-    digests: tuple[bytes, ...]
-    short_lines: list[int]
-    heading_lines: list[int]
+    :ivar digests: those of its valid lines.
+    :ivar error: why the file is invalid; ``None``: it is valid.
+    """
+
+    digests: frozenset[bytes]
+    error: str | None
 
 
 class TokenFile(Reloadable):
-    """The valid tokens: the last ones that could be read from the file, and those of ``issue_token``."""
+    """The valid tokens: those of the file, and those of ``issue_token``.
+
+    Only the thread of ``reload`` changes the sets of digests, and it replaces them, so any thread can read them.
+    """
 
     # A removed token has to stop working at once, as far as a person can tell. A check is a single system call.
     RELOAD_INTERVAL_S = 0.1
@@ -91,87 +103,104 @@ class TokenFile(Reloadable):
         """
         super().__init__(path)
         self._monotonic = monotonic
-        self._logged_error: str | None = None
+        self._problem: str | None = None
         self._logged_s = 0.0
-        self._file_stamp, self._tokens = _read_file(path)
-        if not self._tokens.digests:
-            raise ValueError(_NO_TOKEN)
+        self._file_stamp, self._content = _read_file(path)
+        if self._content.error is not None or not self._content.digests:
+            raise ValueError(self._content.error or _NO_TOKEN)
+        self._accepted = self._content.digests
+        """The tokens for new requests."""
+        self._unrevoked = self._accepted
+        """The tokens whose connections stay open."""
+        self._unlisted_since_s: dict[bytes, float] = {}
         self._issued_digests: tuple[bytes, ...] = ()
-
-    def warnings(self) -> Iterator[str]:
-        """Yield a warning about short tokens, and one about headings. They may be meant as labels, but grant access."""
-        if self._tokens.short_lines:
-            yield (
-                f"{self._place(self._tokens.short_lines)} is a valid token of fewer than {SHORT_BELOW} characters:"
-                " use a longer one, or put # before a label"
-            )
-        if self._tokens.heading_lines:
-            yield (
-                f"{self._place(self._tokens.heading_lines)} is a valid token, but does not look random:"
-                " use a random one, or put # before a label"
-            )
-
-    def _place(self, lines: list[int]) -> str:
-        others = f" (and {len(lines) - 1} more)" if len(lines) > 1 else ""
-        return f"{self.path}: line {lines[0]}{others}"
 
     def problem(self) -> str | None:
         """Return a clause if the daemon would not start with the file as it is now. It has no path and no token."""
-        error = self._logged_error
-        if error is not None:
-            return f"is rejected, and the previous tokens stay valid: {error}"
-        return None if self._tokens.digests else "has only comments: add a token"
+        if self._problem is not None:
+            return self._problem
+        return None if self._accepted else "has only comments: add a token"
 
     def issue_token(self) -> str:
         """Return a new token for a part of this process. It stays valid until the process ends."""
         token = secrets.token_urlsafe()
-        self._issued_digests += (_hash_token(token.encode()),)
+        self._issued_digests += (_hash_token(token),)
         return token
 
     def accepts_header(self, header: str | None) -> bool:
         """Return whether ``header``, the value of ``Authorization`` (``Bearer T``), contains a valid token.
 
-        It is thread-safe. The time that it takes does not reveal how near a token is to a valid one.
+        The time that it takes does not reveal how near a token is to a valid one.
         """
-        match = _BEARER.fullmatch(header or "")
-        if not match:
-            return False
-        digest = _hash_token(match["token"].encode())
+        digest = header_digest(header)
         is_known = False
         # The loop does not end at a match, which would reveal its place.
-        for valid_digest in (*self._tokens.digests, *self._issued_digests):
+        for valid_digest in (*self._accepted, *self._issued_digests):
             is_known |= hmac.compare_digest(digest, valid_digest)
         return is_known
+
+    def is_revoked(self, digest: bytes) -> bool:
+        """Return whether the connections of a token have to end.
+
+        :param digest: the ``header_digest`` of a header that was accepted.
+        """
+        return digest not in self._unrevoked and digest not in self._issued_digests
 
     def reload(self) -> None:
         try:
             if _stamp(self.path.stat()) != self._file_stamp:
                 self._read_again()
-            self._logged_error = None
         except (OSError, ValueError) as error:
-            self._log_error(describe_read_error(error), self._monotonic())
+            self._revoke_unlisted(listed=self._accepted)
+            self._report(f"is rejected, and the previous tokens stay valid: {describe_read_error(error)}")
+            return
+        self._revoke_unlisted(listed=self._content.digests)
+        if self._content.error is None:
+            self._problem = None
+        else:
+            self._report(f"is rejected, and only previous tokens that it still lists stay valid: {self._content.error}")
 
     def _read_again(self) -> None:
-        self._file_stamp, self._tokens = _read_file(self.path)
-        _logger.info("{path} has changed: {count} tokens are valid", path=self.path, count=len(self._tokens.digests))
-        for warning in self.warnings():
-            _logger.warn("{text}", text=warning)
+        self._file_stamp, self._content = _read_file(self.path)
+        if self._content.error is None:
+            # In this order, so that another thread never finds a token accepted and revoked.
+            self._unrevoked |= self._content.digests
+            self._accepted = self._content.digests
+            _logger.info("{path} has changed: {count} tokens are valid", path=self.path, count=len(self._accepted))
 
-    def _log_error(self, error: str, now_s: float) -> None:
-        if error != self._logged_error or now_s - self._logged_s >= LOG_EVERY_S:
-            self._logged_error = error
+    def _revoke_unlisted(self, listed: frozenset[bytes]) -> None:
+        """Revoke the tokens that have not been among ``listed`` for ``REVOKE_AFTER_S``."""
+        now_s = self._monotonic()
+        since_s = {digest: self._unlisted_since_s.get(digest, now_s) for digest in self._unrevoked - listed}
+        self._unlisted_since_s = since_s
+        revoked = {digest for digest in since_s if now_s - since_s[digest] >= REVOKE_AFTER_S}
+        if revoked:
+            self._accepted -= revoked
+            self._unrevoked -= revoked
+            _logger.info("{path}: revoked {count} tokens, whose connections end", path=self.path, count=len(revoked))
+
+    def _report(self, problem: str) -> None:
+        now_s = self._monotonic()
+        if problem != self._problem or now_s - self._logged_s >= LOG_EVERY_S:
+            self._problem = problem
             self._logged_s = now_s
-            _logger.warn("{path}: {trouble}; the previous tokens stay valid", path=self.path, trouble=error)
+            _logger.warn("{path} {trouble}", path=self.path, trouble=problem)
+
+
+def header_digest(header: str | None) -> bytes:
+    """Return the digest of the token in a value of ``Authorization``; an empty one if it has no token."""
+    match = _BEARER.fullmatch(header or "")
+    return _hash_token(match["token"]) if match else b""
 
 
 def _stamp(status: os.stat_result) -> _Stamp:
     return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
 
 
-def _read_file(path: Path) -> tuple[_Stamp, _Tokens]:
-    """Return the stamp of the file, and its tokens.
+def _read_file(path: Path) -> tuple[_Stamp, _Content]:
+    """Return the stamp of the file, and its content.
 
-    :raises ValueError: the file cannot be used.
+    :raises ValueError: the file cannot be read.
     """
     content = None
     try:
@@ -192,30 +221,37 @@ def _open_without_blocking(path: str, flags: int) -> int:
     return os.open(path, flags | os.O_NONBLOCK)
 
 
-def _parse_tokens(content: bytes) -> _Tokens:
-    """Return the tokens in the content of a file."""
-    if len(content) > MAX_FILE_BYTES:
-        raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
+def _parse_tokens(content: bytes) -> _Content:
     text = decode_text(content)
-    # An empty file may be half written. In one with only comments, the last token has been revoked.
-    if not text.strip():
-        raise ValueError(_NO_TOKEN)
     digests = set()
-    short_lines = []
-    heading_lines = []
+    errors = []
+    if len(content) > MAX_FILE_BYTES:
+        errors.append(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
+    # An empty file may be half written. One with only comments is valid: its last token has been removed.
+    if not text.strip():
+        errors.append(_NO_TOKEN)
     for number, token in enumerate(content_lines(text), start=1):
         if not token:
             continue
-        if not _TOKEN.fullmatch(token):
-            raise ValueError(f"line {number} is not a valid token; {_FILE_ADVICE}")
-        digests.add(_hash_token(token.encode()))
-        if len(token) < SHORT_BELOW:
-            short_lines.append(number)
-        elif _is_heading(token):
-            heading_lines.append(number)
+        problem = _token_problem(token)
+        if problem is None:
+            digests.add(_hash_token(token))
+        else:
+            errors.append(f"line {number} is not a valid token, because it {problem}; {_LINE_ADVICE}")
     if len(digests) > MAX_TOKENS:
-        raise ValueError(f"it contains more than {MAX_TOKENS} tokens; use fewer")
-    return _Tokens(tuple(digests), short_lines, heading_lines)
+        errors.append(f"it contains more than {MAX_TOKENS} tokens; use fewer")
+    return _Content(frozenset(digests), error=errors[0] if errors else None)
+
+
+def _token_problem(token: str) -> str | None:
+    """Return why a line is no token, without its text; ``None`` if it is one."""
+    if not _TOKEN.fullmatch(token):
+        return "has other characters than letters, digits, - and _"
+    if len(token) < MIN_TOKEN_CHARS:
+        return f"has fewer than {MIN_TOKEN_CHARS} characters"
+    if _is_heading(token):
+        return "does not look random"
+    return None
 
 
 def _is_heading(token: str) -> bool:
@@ -230,8 +266,8 @@ def _is_heading(token: str) -> bool:
     return is_pronounceable and not has_equal_groups and all(_WORDS.fullmatch(part) for part in parts)
 
 
-def _hash_token(token: bytes) -> bytes:
-    return hashlib.sha256(token).digest()
+def _hash_token(token: str) -> bytes:
+    return hashlib.sha256(token.encode()).digest()
 
 
 class FailedTokens:

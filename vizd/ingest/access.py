@@ -6,6 +6,7 @@ answers to refused calls are in ``docs/reference/security.md``, "Authentication"
 All calls but ``Publish`` are *auxiliary*. They have limits of their own, so that they can't lock out the nodes.
 """
 
+import asyncio
 import contextlib
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
@@ -17,6 +18,7 @@ import grpc
 
 from vizd.access.forwarded import Network, find_client
 from vizd.access.rate_limits import RateLimits, client_network
+from vizd.access.token_holders import REVOKED, TokenHolders
 from vizd.access.tokens import TokenFile
 from vizd.ingest.errors import CallError
 from vizd.ingest.limits import Limits
@@ -68,6 +70,7 @@ class AccessControl:
         """
         limits = access.limits
         self._tokens = access.tokens
+        self._token_holders = TokenHolders(access.tokens)
         self._limits = limits
         self._requires_certificate = access.requires_certificate
         self._trusted_proxies = access.trusted_proxies
@@ -97,9 +100,34 @@ class AccessControl:
                 await self._check_token(context)
             await self._check_rate(self._auxiliary_rates, context)
             async with self._auxiliary_call_slot(context):
+                if needs_token:
+                    return await self._run_until_revoked(method, request, context)
                 return await method(request, context)
 
         return guarded
+
+    async def _run_until_revoked(self, method: MethodHandler, request: Any, context: Any) -> Any:
+        """Run an auxiliary call. One of reflection can stay open without limit."""
+        deadline = asyncio.timeout(None)
+        try:
+            async with deadline:
+                stop_watching = self.watch_token(context, lambda _: deadline.reschedule(0))
+                try:
+                    return await method(request, context)
+                finally:
+                    stop_watching()
+        except TimeoutError:
+            if not deadline.expired():
+                raise
+            await context.abort(grpc.StatusCode.UNAUTHENTICATED, REVOKED)
+
+    def watch_token(self, context: Any, end: Callable[[CallError], object]) -> Callable[[], None]:
+        """Call ``end`` if the token of an accepted call is revoked. Return a function that stops watching."""
+        return self._token_holders.watch(
+            _authorization(context.invocation_metadata()),
+            lambda: end(CallError("UNAUTHENTICATED", REVOKED)),
+            asyncio.get_running_loop().call_later,
+        )
 
     def check_node_name(self, context: Any, node_name: str) -> None:
         """Check the name of a node against its certificate, if the port requires one.

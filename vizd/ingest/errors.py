@@ -20,6 +20,7 @@ StatusName = Literal[
     "NOT_FOUND",
     "PERMISSION_DENIED",
     "RESOURCE_EXHAUSTED",
+    "UNAUTHENTICATED",
     "UNAVAILABLE",
 ]
 """The names in ``grpc.StatusCode`` that a ``CallError`` can have. ``docs/reference/grpc.md`` lists their causes."""

@@ -176,6 +176,7 @@ class PublishCalls:
         inbox: Inbox,
         now_ms: Callable[[], int],
         check_name: Callable[[Any, str], None],
+        watch_token: Callable[[Any, Callable[[CallError], object]], Callable[[], None]],
         windows: WindowTimes = _UNKNOWN_WINDOWS,
         claims: NodeClaims | None = None,
     ) -> None:
@@ -183,11 +184,13 @@ class PublishCalls:
         :param now_ms: the daemon's wall clock, in milliseconds since the Unix epoch.
         :param check_name: called with the context of a call and the name of the node; raises ``CallError`` to refuse
             it.
+        :param watch_token: ``AccessControl.watch_token``.
         :param windows: when the windows of the log end; the answers tell this to the nodes.
         :param claims: ``None``: no other daemon shares the log.
         """
         self._windows = windows
         self._check_name = check_name
+        self._watch_token = watch_token
         self._claims = claims
         self._registry = registry
         self._inbox = inbox
@@ -213,6 +216,7 @@ class PublishCalls:
         self._all_ended.clear()
         # ``PublishCall.end`` cancels this second task, so that the handler can still send the status.
         call.task = asyncio.create_task(self._handle_stream(call))
+        stop_watching_token = self._watch_token(context, call.end)
         # gRPC logs any error that is not caught here, and ends the call with UNKNOWN.
         ending = _DAEMON_FAILED
         try:
@@ -222,7 +226,7 @@ class PublishCalls:
             ending = _CONNECTION_LOST
             raise
         except CallError as error:
-            # A stop, a move and a replaced stream do not arrive here, because they cancel the task.
+            # A stop, a move, a replaced stream and a revoked token do not arrive here, because they cancel the task.
             _warn_of_refusal(call, error)
             ending = _Ending.by_daemon(error)
             await self._abort(call, error)
@@ -235,6 +239,7 @@ class PublishCalls:
             ending = _Ending.by_daemon(call.end_error)
             await self._abort(call, call.end_error)
         finally:
+            stop_watching_token()
             self._calls.discard(call)
             if not self._calls:
                 self._all_ended.set()

@@ -135,6 +135,7 @@ class GrpcServer:
             inbox=self._inbox,
             now_ms=settings.wall_ms,
             check_name=self._access_control.check_node_name,
+            watch_token=self._access_control.watch_token,
             windows=settings.windows,
             claims=self._claims,
         )

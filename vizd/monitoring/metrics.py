@@ -43,7 +43,7 @@ daemon, and would enlarge each scrape."""
 RANKS = (0.5, 0.9, 0.99, 1.0)
 """The values of the label ``rank`` for the lag of clients: 0.5 is the median, and 1 the highest lag."""
 ENCODINGS = (JSON.name, MESSAGEPACK.name)
-CLOSE_CODES = (1000, 1001, 1002, 1003, 1005, 1006, 1007, 1008, 1009, 1011, 1013, 4008)
+CLOSE_CODES = (1000, 1001, 1002, 1003, 1005, 1006, 1007, 1008, 1009, 1011, 1013, 4001, 4008)
 """The WebSocket close codes that the daemon and ordinary clients use. All others, about 2,000, share one series."""
 
 

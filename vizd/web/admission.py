@@ -7,8 +7,10 @@ name that the daemon does not know. Neither check replaces a token.
 
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+
+from twisted.internet.interfaces import IReactorTime
 
 from vizd.access.forwarded import Network, is_trusted_proxy
 from vizd.access.hosts import (
@@ -21,6 +23,7 @@ from vizd.access.hosts import (
     parse_origin,
 )
 from vizd.access.rate_limits import RateLimits, client_network
+from vizd.access.token_holders import TokenHolders
 from vizd.access.tokens import FailedTokens, TokenFile
 
 __all__ = ["Admission", "Refused", "is_loopback"]
@@ -91,6 +94,11 @@ class Admission:
         )
     )
 
+    _token_holders: TokenHolders = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._token_holders = TokenHolders(self.tokens)
+
     def check_host(self, header: str | None) -> None:
         """Check the value of the Host header; ``None``: the request has none.
 
@@ -155,6 +163,12 @@ class Admission:
             f"{problem}: send one valid token in the header Authorization: Bearer TOKEN,"
             " or in Vizd-Token: TOKEN if a proxy needs Authorization for its own passwords",
         )
+
+    def watch_token(
+        self, authorizations: Sequence[str], end: Callable[[], object], reactor: IReactorTime
+    ) -> Callable[[], None]:
+        """Call ``end`` if the token of an accepted request is revoked. Return a function that stops watching."""
+        return self._token_holders.watch(next(iter(authorizations), None), end, reactor.callLater)
 
     def check_origin(self, origin: str | None, host_header: str | None, peer: str) -> None:
         """Check the Origin header.

@@ -7,17 +7,20 @@ Each endpoint declares whether it is costly. ``PacedEndpoint.start_response`` ad
 """
 
 from collections.abc import Coroutine
-from typing import Any, ClassVar, Generic, TypeVar
+from functools import partial
+from typing import Any, ClassVar, Generic, TypeVar, cast
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 from twisted.web.server import Request
 
+from vizd.access.token_holders import REVOKED
 from vizd.schema.openapi import Operation
 from vizd.util.name_hints import name_hint
 from vizd.web.admission import Refused
 from vizd.web.base_endpoint import Endpoint
+from vizd.web.http_channel import HttpConnection
 from vizd.web.log_text import logged_names
 from vizd.web.query import Query, flags_without_value, lists_with_semicolon
 from vizd.web.read_slots import ReadSlots
@@ -101,10 +104,27 @@ class PacedEndpoint(ApiEndpoint[_Parts]):
         return True
 
     def run_response(self, request: Request, answering: _Answering) -> Deferred[None]:
-        """Run ``answering`` until it ends or the client disconnects. The result then fires, always without an error."""
+        """Run ``answering`` until it ends, the client disconnects, or its token is revoked.
+
+        The result then fires, always without an error.
+        """
         running = ensureDeferred(answering)
         request.notifyFinish().addErrback(lambda _: running.cancel())
-        return running.addErrback(self._on_error, request)
+        end = partial(self._end_revoked, request, running)
+        reactor = self.parts.read_scheduler.reactor
+        stop_watching = self._admission.watch_token(self.authorization_values(request), end, reactor)
+        running.addErrback(self._on_error, request)
+        return running.addCallback(lambda _: stop_watching())
+
+    def _end_revoked(self, request: Request, running: Deferred[None]) -> None:
+        running.cancel()
+        if request.startedWriting:
+            # After the status 200, only a broken connection tells the client that the answer is not complete.
+            _logger.info("aborted an answer to {client}: {why}", client=self.client_of(request).address, why=REVOKED)
+            cast(HttpConnection, request.channel).close_immediately()
+            return
+        request.unregisterProducer()
+        self.finish_with_refusal(request, Refused(401, "UNAUTHENTICATED", REVOKED))
 
     def _on_error(self, failure: Failure, request: Request) -> None:
         """Log the error and close the connection: after the status 200, the client cannot be told in another way."""

@@ -77,7 +77,7 @@ class SimulatedDaemon:
         self._watching = self.loop.create_task(self.calls.mark_silent_nodes())  # Loops keep weak references.
 
     async def _made_calls(self) -> PublishCalls:
-        return PublishCalls(Registry(), self._inbox, lambda: self.now_ms, lambda *_: None)
+        return PublishCalls(Registry(), self._inbox, lambda: self.now_ms, lambda *_: None, lambda *_: lambda: None)
 
     def publish(self) -> None:
         """Send what the nodes send until ``now_ms``."""

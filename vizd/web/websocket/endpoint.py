@@ -101,7 +101,7 @@ class EventsEndpoint(ApiEndpoint[StreamParts]):
         client = self.client_of(request)
         _check_upgrade(request, client)
         self.parts.clients.check_capacity()
-        return self._upgrader.upgrade(request, options, client)
+        return self._upgrader.upgrade(request, options, client, self.authorization_values(request))
 
 
 def subprotocol_tokens(request: Request) -> list[str]:

@@ -5,6 +5,7 @@ dashboard sends through a ``_ProtocolSocket``.
 """
 
 import socket
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, cast
 
@@ -21,6 +22,7 @@ from zope.interface import implementer
 from vizd import __version__
 from vizd.access.forwarded import Client
 from vizd.access.rate_limits import RateLimits
+from vizd.access.token_holders import REVOKED
 from vizd.stream.frames import Frame
 from vizd.web.http_channel import HttpConnection
 from vizd.web.request_headers import headers
@@ -56,6 +58,7 @@ MAX_FRAGMENTS = 512
 NO_STATUS = 1005
 POLICY_VIOLATION = 1008
 MESSAGE_TOO_BIG = 1009
+TOKEN_REVOKED = 4001
 
 _RSV1 = 0x40
 """This bit in the first byte of a frame marks a compressed message."""
@@ -174,14 +177,21 @@ class _Protocol(WebSocketServerProtocol):
     :ivar is_ignoring_data: the client has exceeded a limit, so nothing more is read from it.
     """
 
-    def __init__(self, parts: StreamParts, options: ConnectionOptions, client: Client) -> None:
-        """:param client: named in logs and statistics if a proxy has reported it."""
+    def __init__(
+        self, parts: StreamParts, options: ConnectionOptions, client: Client, authorizations: Sequence[str]
+    ) -> None:
+        """
+        :param client: named in logs and statistics if a proxy has reported it.
+        :param authorizations: the token of the request, as for ``Admission.check_token``.
+        """
         super().__init__()
         self.dashboard: Dashboard | None = None
         self.is_ignoring_data = False
         self._parts = parts
         self._options = options
         self._client = client
+        self._authorizations = authorizations
+        self._stop_watching_token: Callable[[], None] = lambda: None
         self._frame_rate_limit = RateLimits(FRAMES_PER_S, MAX_FRAME_BURST, parts.monotonic)
         self._fragment_count = 0
         self._fragment_bytes = 0
@@ -202,12 +212,23 @@ class _Protocol(WebSocketServerProtocol):
             peer = f"{self._client.address} through {peer}"
         try:
             client_socket = _ProtocolSocket(self, self._parts.read_scheduler)
+            close = partial(self._close_revoked, client_socket)
+            self._stop_watching_token = self._parts.admission.watch_token(
+                self._authorizations, close, self._parts.reactor
+            )
             self.dashboard = Dashboard(self._parts, client_socket, peer, self._options)
             self.dashboard.start()
         except Exception:
             # Autobahn would hide the error.
             _logger.failure("the connection of {peer} could not be opened", peer=self.peer)
             self.dropConnection(abort=True)
+
+    def _close_revoked(self, client_socket: _ProtocolSocket) -> None:
+        """Send nothing more but a close frame. Autobahn's timeout ends the connection of a client that ignores it."""
+        if self.state == self.STATE_OPEN:
+            # Otherwise the answer to the close frame would not be read.
+            client_socket.set_reading(is_reading=True)
+            client_socket.close(TOKEN_REVOKED, REVOKED)
 
     def dataReceived(self, data: bytes) -> None:
         if not self.is_ignoring_data:
@@ -281,6 +302,7 @@ class _Protocol(WebSocketServerProtocol):
 
     def onClose(self, wasClean: bool, code: int | None, reason: str | None) -> None:
         """Report the close code of the side that closed first."""
+        self._stop_watching_token()
         if self.dashboard is None:
             return
         if self.closedByMe and self.localCloseCode:
@@ -319,7 +341,9 @@ class Upgrader:
             closeHandshakeTimeout=HANDSHAKE_TIMEOUT_S,
         )
 
-    def upgrade(self, request: Request, options: ConnectionOptions, client: Client) -> int:
+    def upgrade(
+        self, request: Request, options: ConnectionOptions, client: Client, authorizations: Sequence[str]
+    ) -> int:
         """Take over the connection of a valid request, and return ``NOT_DONE_YET``."""
         # Autobahn sees only the selected offer. It would refuse the connection for one that it does not understand,
         # and need 0.3 s to parse a long list.
@@ -327,7 +351,7 @@ class Upgrader:
         request.requestHeaders.removeHeader(b"Sec-WebSocket-Extensions")
         if offer is not None and self._parts.allows_compression:
             request.requestHeaders.addRawHeader(b"Sec-WebSocket-Extensions", offer)
-        protocol = _Protocol(self._parts, options, client)
+        protocol = _Protocol(self._parts, options, client, authorizations)
         cast(HttpConnection, request.channel).release_to_websocket()
         resource = WebSocketResource(_SingleConnectionFactory(self._factory, protocol))
         return resource.render(request)
