@@ -104,7 +104,12 @@ class WritesJudge:
         shard.recovery = None
 
         leader = leader_state.leader
-        is_planned = leader is None and self._is_in_planned_start(shard, quorum)
+        start_ends_ms = self._members.planned_start_ends_ms(quorum.voters) if leader is None else None
+        # The replicas are coming back from an orderly stop, and still have time for it.
+        is_planned = False
+        if start_ends_ms is not None and self._time.now_ms < start_ends_ms:
+            is_planned = True
+            shard.judge_again(start_ends_ms)
         if is_planned and not quorum.is_majority([node for node in quorum.voters if not self._members[node].has_left]):
             return _STARTING
         if not quorum.is_possible:
@@ -166,14 +171,6 @@ class WritesJudge:
         nodes = quorum.voters if shard.group.replicas else statuses.keys()
         return bool(nodes) and all(node in statuses and statuses[node].verdict == LEFT for node in nodes)
 
-    def _is_in_planned_start(self, shard: Shard, quorum: Quorum) -> bool:
-        """Return whether the replicas of a shard are coming back from an orderly stop, and still have time for it."""
-        ends_ms = self._members.planned_start_ends_ms(quorum.voters)
-        if ends_ms is None or self._time.now_ms >= ends_ms:
-            return False
-        shard.judge_again(ends_ms)
-        return True
-
     def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether a talking leader was elected after the missing replicas went away, and so without them."""
         election = shard.leadership.election
@@ -189,12 +186,9 @@ class WritesJudge:
             return self._verdict("leader-unseen", "its leader, {node}, sends no data", (leader,))
         if leader in quorum.stalled:
             return self._verdict("stalled", "its leader, {node}, stores no writes", (leader,))
-        if shard.leadership.challenger is not None and self._ignores_challenger(shard, quorum, leader):
-            return self._verdict("stalled", "its leader, {node}, does not react to a new election", (leader,))
-        if self._is_in_storm(shard):
-            return self._verdict("stalled", "it elects one leader after another, and no write is seen")
-        if self._falters_in_churn(shard):
-            return self._verdict("stalled", "it elects one leader after another, and few writes get through")
+        stalled = self._judge_challenge(shard, quorum, leader) or self._judge_elections(shard)
+        if stalled is not None:
+            return stalled
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
         if self._is_seen_committing(shard, quorum, leader):
@@ -212,53 +206,59 @@ class WritesJudge:
             return self._verdict("majority-unseen", template, quorum.unseen)
         return self._verdict("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
 
-    def _ignores_challenger(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
-        """Return whether a replica has begun a higher term, and nothing has followed although it reaches the leader.
+    def _judge_challenge(self, shard: Shard, quorum: Quorum, leader: int) -> Writes | None:
+        """Return the verdict if a replica that reaches the leader has begun a higher term, and nothing has followed.
 
         A leader that works would have stepped down. So its Raft is blocked, usually in an fsync that hangs.
+        This forgets a challenger that shows nothing, and schedules the next verdict while the leader still has time.
         """
         leadership = shard.leadership
         challenger = leadership.challenger
         replicas = shard.group.replicas
-        members = self._members
         if challenger not in replicas or leader not in replicas or len(replicas) > quorum.size:
-            return False
-        is_leader_active = replicas[leader].fsync_s >= leadership.voted_ms // 1_000
-        # Only Swim can show that the request could arrive.
-        has_contact = members[leader].reports_swim and members.is_up(challenger)
-        if is_leader_active or not has_contact or members.has_report_between(challenger, leader):
+            return None
+        if not self._should_have_reacted(shard, leader, challenger):
             leadership.challenger = None
-            return False
+            return None
         due_ms = self._report_due_ms(quorum, from_ms=leadership.voted_ms, wait_ms=self._election_ms)
         if self._time.now_ms < due_ms:
             shard.judge_again(due_ms)
-            return False
-        return True
+            return None
+        return self._verdict("stalled", "its leader, {node}, does not react to a new election", (leader,))
 
-    def _is_in_storm(self, shard: Shard) -> bool:
-        """Return whether a shard elects one leader after another, and writes nothing in between."""
+    def _should_have_reacted(self, shard: Shard, leader: int, challenger: int) -> bool:
+        """Return whether a challenger reaches the leader, and the leader has stored nothing since the vote."""
+        members = self._members
+        is_leader_active = shard.group.replicas[leader].fsync_s >= shard.leadership.voted_ms // 1_000
+        # Only Swim can show that the request could arrive.
+        has_contact = members[leader].reports_swim and members.is_up(challenger)
+        return has_contact and not is_leader_active and not members.has_report_between(challenger, leader)
+
+    def _judge_elections(self, shard: Shard) -> Writes | None:
+        """Return the verdict if a shard elects one leader after another, and stores no writes or few.
+
+        This schedules the next verdict while such elections go on.
+        """
         progress = shard.progress
-        # If its nodes report neither writes nor fsyncs, their absence shows nothing.
-        if not progress.is_in_storm(self._time.now_ms) or not (progress.written_ms or shard.group.last_fsync_s):
-            return False
-        shard.judge_again(progress.storm_ends_ms)
-        return True
-
-    def _falters_in_churn(self, shard: Shard) -> bool:
-        """Return whether a shard elects one leader after another, and its writes are no longer steady."""
         now_ms = self._time.now_ms
-        if not (shard.progress.is_churning(now_ms) and shard.reports_commits):
-            return False
-        shard.judge_again(now_ms + WRITING_CHECK_MS)
-        return shard.progress.is_faltering(now_ms)
+        # If its nodes report neither writes nor fsyncs, their absence shows nothing.
+        if progress.is_in_storm(now_ms) and (progress.written_ms or shard.group.last_fsync_s):
+            shard.judge_again(progress.storm_ends_ms)
+            return self._verdict("stalled", "it elects one leader after another, and no write is seen")
+        if progress.is_churning(now_ms) and shard.reports_commits:
+            shard.judge_again(now_ms + WRITING_CHECK_MS)
+            if progress.is_faltering(now_ms):
+                return self._verdict("stalled", "it elects one leader after another, and few writes get through")
+        return None
 
-    def _find_block(self, shard: Shard, quorum: Quorum, leader: int) -> Writes | None:
+    def _judge_block(self, shard: Shard, quorum: Quorum, leader: int) -> Writes | None:
         """Return the verdict if the writes of a shard ended when the trouble of a replica began.
 
         Raft can do without such a replica, but a leader of NoriKV waits for all its followers. The kind of trouble only
-        selects the sentence.
+        selects the sentence. This records the block in ``Shard.progress``, and schedules the next verdict.
         """
         progress = shard.progress
+        now_ms = self._time.now_ms
         if not progress.is_used:
             return None
         signs: dict[str, Callable[[int], int | None]] = {"{node} began to hang": self._disks.hanging_since_ms}
@@ -269,8 +269,18 @@ class WritesJudge:
         for clause, since_ms_of in signs.items():
             troubles_ms = {node: since_ms for node in quorum.voters if (since_ms := since_ms_of(node))}
             blocking = tuple(node for node, since_ms in troubles_ms.items() if progress.may_be_blocked_by(since_ms))
-            if blocking and self._have_writes_ended(shard, quorum, leader, blocking):
-                return self._verdict("stalled", f"its writes ended when {clause}", blocking)
+            if not blocking:
+                continue
+            remaining_ms = self._remaining_pause_ms(shard, quorum, leader, blocking)
+            # A leader that loses events or has to wait may have written unseen. That is no recovery from a known block.
+            if remaining_ms > 0 and not progress.is_blocked:
+                shard.judge_again(now_ms + remaining_ms)
+                continue
+            progress.blocked_ms = now_ms
+            # Any event shows that a node which counts as talking is not frozen, and causes no new verdict by itself.
+            if not quorum.working.isdisjoint(blocking):
+                shard.judge_again(now_ms + WRITING_CHECK_MS)
+            return self._verdict("stalled", f"its writes ended when {clause}", blocking)
         return None
 
     def _cut_off_ms(self, node: int) -> int | None:
@@ -290,29 +300,19 @@ class WritesJudge:
         is_storing = self._time.second - max(replica.first_s, replica.fsync_s) <= _WRITING_S
         return replica.first_s * 1_000 if is_storing else None
 
-    def _have_writes_ended(self, shard: Shard, quorum: Quorum, leader: int, blocking: tuple[int, ...]) -> bool:
-        """Return whether the writes of a shard have ended, and if so note that these replicas block them."""
+    def _remaining_pause_ms(self, shard: Shard, quorum: Quorum, leader: int, blocking: tuple[int, ...]) -> int:
+        """Return for how much longer a shard may store no write before these replicas count as blocking it."""
         progress = shard.progress
-        now_ms = self._time.now_ms
         has_majority_without = quorum.is_majority(quorum.working.difference(blocking))
         allowed_ms = progress.longest_pause_ms if has_majority_without else progress.overdue_after_ms
-        # A leader that loses events or has to wait may have written unseen. That is no recovery from a known block.
-        missing_ms = allowed_ms - self._members[leader].observed_ms(self._time, progress.written_ms)
-        if missing_ms > 0 and not progress.is_blocked:
-            shard.judge_again(now_ms + missing_ms)
-            return False
-        progress.blocked_ms = now_ms
-        # Any event shows that a node which still counts as talking is not frozen, and causes no new verdict by itself.
-        if not quorum.working.isdisjoint(blocking):
-            shard.judge_again(now_ms + WRITING_CHECK_MS)
-        return True
+        return allowed_ms - self._members[leader].observed_ms(self._time, progress.written_ms)
 
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
         with_errors = set(filter(self._disks.has_errors, quorum.working)) if self._disks.probes.evidence else set()
         if with_errors and _are_needed(with_errors, quorum, leader):
             return self._verdict("failing", "{node} can't write to [its disk|their disks]", tuple(sorted(with_errors)))
-        blocked = self._find_block(shard, quorum, leader)
+        blocked = self._judge_block(shard, quorum, leader)
         if blocked is not None:
             return blocked
         quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
