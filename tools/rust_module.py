@@ -13,7 +13,7 @@ _HEADER = """\
 //! Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
 
 use crate::event::Class;
-use crate::protocol::{viz_event::Event, *};
+use crate::wire::{viz_event::Event, *};
 
 """
 _KEY = """\

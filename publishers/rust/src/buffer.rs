@@ -9,8 +9,8 @@ use prost::Message;
 
 use crate::event::Class;
 use crate::event_classes::class_of;
-use crate::protocol::{Events, VizEvent};
 use crate::transitions::{MAX_KEYS, Transitions};
+use crate::wire::{Events, VizEvent};
 
 /// Longer than any event that the daemon accepts: its strings have 256 bytes at most.
 const MAX_EVENT_BYTES: usize = 1_000;
@@ -215,7 +215,7 @@ impl Buffer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::{CacheEvt, SwimEvt, WalEvt, viz_event::Event, wal_evt};
+    use crate::wire::{CacheEvt, SwimEvt, WalEvt, viz_event::Event, wal_evt};
 
     const MIB: usize = 1 << 20;
 

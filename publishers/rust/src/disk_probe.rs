@@ -11,8 +11,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::protocol::lsm_evt::{DiskProbe, DiskProbeFailed, DiskProbePending, Kind};
 use crate::shared::Shared;
+use crate::wire::lsm_evt::{DiskProbe, DiskProbeFailed, DiskProbePending, Kind};
 
 /// The pause between two probes, and between two reports of one that has not returned.
 const INTERVAL: Duration = Duration::from_secs(1);

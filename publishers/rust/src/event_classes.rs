@@ -3,7 +3,7 @@
 //! Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
 
 use crate::event::Class;
-use crate::protocol::{viz_event::Event, *};
+use crate::wire::{viz_event::Event, *};
 
 /// A newer transition replaces an older one with the same key.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

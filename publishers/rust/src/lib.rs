@@ -41,12 +41,6 @@ mod swim;
 mod transitions;
 mod windows;
 
-/// The messages as they are sent. `build.rs` says how they differ from `wire`.
-#[allow(clippy::all, dead_code)]
-mod protocol {
-    include!(concat!(env!("OUT_DIR"), "/protocol/norikv.viz.v1.rs"));
-}
-
 /// The messages of `norikv.viz.v1`.
 #[allow(clippy::all)]
 pub mod wire {

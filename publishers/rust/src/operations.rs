@@ -8,8 +8,8 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::protocol::lsm_evt::{Kind, Operations, WritesOverdue};
 use crate::shared::Shared;
+use crate::wire::lsm_evt::{Kind, Operations, WritesOverdue};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// NoriKV's own timeout for a write.

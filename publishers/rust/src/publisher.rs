@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use prost::Message;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
@@ -17,7 +16,6 @@ use crate::disk_probe;
 use crate::event::now_ms;
 use crate::node::Node;
 use crate::operations;
-use crate::protocol;
 use crate::rejected::Rejection;
 use crate::shared::Shared;
 use crate::stats::Stats;
@@ -67,10 +65,7 @@ impl Publisher {
     /// Queue `event` for delivery, from any thread. Never waits for the network or the daemon: it takes a
     /// lock that others hold only to copy a batch or to remove acked events.
     pub fn emit(&self, event: VizEvent) {
-        let encoded = event.encode_to_vec();
-        // Both types come from one proto file, so this does not fail. An empty event would be reported as rejected.
-        let converted = protocol::VizEvent::decode(encoded.as_slice()).unwrap_or_default();
-        self.shared.emit(converted);
+        self.shared.emit(event);
     }
 
     /// Report this node as `Alive`. NoriKV's dashboard lists only nodes with such an event, and a single node has no

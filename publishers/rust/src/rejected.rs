@@ -2,8 +2,7 @@
 
 use std::fmt;
 
-use crate::protocol::Ack;
-use crate::wire::Rejected;
+use crate::wire::{Ack, Rejected};
 
 /// Events that were rejected since the previous Ack. They indicate bugs in the node, and are not sent again.
 #[derive(Clone, Debug, PartialEq)]

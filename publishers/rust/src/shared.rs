@@ -9,9 +9,9 @@ use crate::buffer::Buffer;
 use crate::event::now_ms;
 use crate::node::Node;
 use crate::operations::CountsByShard;
-use crate::protocol::{Ack, Events, Hello, LsmEvt, VizEvent, Welcome, lsm_evt, viz_event::Event};
 use crate::rejected::Rejection;
 use crate::stats::Stats;
+use crate::wire::{Ack, Events, Hello, LsmEvt, VizEvent, Welcome, lsm_evt, viz_event::Event};
 
 pub(crate) const FULL_BATCH_EVENTS: usize = 1_000;
 

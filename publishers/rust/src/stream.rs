@@ -11,10 +11,10 @@ use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status, Streaming};
 
-use crate::protocol::viz_ingest_service_client::VizIngestServiceClient;
-use crate::protocol::{PublishRequest, PublishResponse, Welcome, publish_request, publish_response};
 use crate::shared::{FULL_BATCH_EVENTS, Shared};
 use crate::windows::Windows;
+use crate::wire::viz_ingest_service_client::VizIngestServiceClient;
+use crate::wire::{PublishRequest, PublishResponse, Welcome, publish_request, publish_response};
 
 /// The daemon expects a message a second.
 const HEARTBEAT: Duration = Duration::from_millis(900);

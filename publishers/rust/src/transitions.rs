@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
 use crate::event_classes::Key;
-use crate::protocol::VizEvent;
+use crate::wire::VizEvent;
 
 /// NoriKV's 1,024 shards have three keys each, and every member of the cluster has one.
 /// This many need about 2 MB.
