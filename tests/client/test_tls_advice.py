@@ -102,11 +102,11 @@ class VizctlTests(TlsAdviceCase):
             error = self.error_of(port, "--ca", self.ca, *command)
             self.assertRegex(error, f"{CLOSED}; if the daemon requires a client certificate, {advice}")
 
-    def test_needless_tls_names_the_option_that_was_given(self) -> None:
+    def test_needless_tls_names_the_option_to_leave_out(self) -> None:
         port = self.start_daemon()
         self.assertIn("or leave out --ca", self.error_of(port, "--ca", self.ca, "silence", "off"))
-        error = self.error_of(port, "simulate", "--seconds", "0.1", "--tls-ca", self.ca)
-        self.assertIn("or leave out --tls-ca", error)
+        error = self.error_of(port, "simulate", "--seconds", "0.1", "--ca", self.ca)
+        self.assertIn("or leave out --ca", error)
 
     def test_a_watcher_gives_the_advice_if_its_daemon_starts_later(self) -> None:
         port = reserved_port()

@@ -1,13 +1,11 @@
 """``python -m vizd.sim`` in a process of its own."""
 
-import io
 import json
 import os
 import signal
 import subprocess
 import sys
 from collections.abc import Callable
-from contextlib import redirect_stderr
 
 import grpc
 
@@ -17,9 +15,10 @@ from tests.support.processes.child import Child
 from tests.support.processes.signals import signal_other_thread
 from tests.support.processes.simulator import run_simulator
 from tests.support.tcp_proxy import Proxy
-from vizd.sim.cluster import SimulatedCluster
+from vizd.cli.commands.run_simulation import create_cluster
 from vizd.sim.model.real_nodes.reporting import node_number
-from vizd.sim.options import parse_options
+from vizd.sim.options import SimulationOptions
+from vizd.sim.runner import wall_ms
 from vizd.sim.scenarios import SCENARIOS, possible_scenarios
 from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
 
@@ -56,19 +55,21 @@ class CommandTests(PeerTestCase):
         self.assertIn(node_number("node-1"), peer.logs)
 
     def test_as_of_today_three_nodes_publish_25_events_a_second_by_default(self) -> None:
-        options = parse_options(["--nodes", "3", "--as-of-today"], "simulate")
-        cluster = SimulatedCluster(
-            options.nodes, options.shards, options.rate, 1, 0, options.scenario, as_of_today=True
+        options = SimulationOptions(
+            nodes=3, shards=24, rate=None, scenario=None, as_of_today=True, seed=1, seconds=None, force=False
         )
-        emitted = sum(len(cluster.advance_encoded(to_ms)) for to_ms in range(0, 20_001, 100))
+        start_ms = wall_ms()
+        cluster = create_cluster(options)
+        emitted = sum(len(cluster.advance_encoded(start_ms + ms)) for ms in range(0, 20_001, 100))
         self.assertApproximates(emitted, 500, 50)
 
     def test_the_help_describes_every_scenario(self) -> None:
         ended = run_simulator("--help")
         self.assertEqual(ended.returncode, 0)
-        help_text = " ".join(ended.stdout.split())
+        # A line can also end after a hyphen.
+        help_text = "".join(ended.stdout.split())
         for name, scenario in (*SCENARIOS.items(), *REAL_NODE_SCENARIOS.items()):
-            self.assertIn(f"{name} {scenario.description}", help_text)
+            self.assertIn(name + scenario.description.replace(" ", ""), help_text)
 
     def end_with(self, signal_number: int, send: Callable[[int, int], None] = os.kill) -> None:
         peer = self.converse(store_all)
@@ -102,48 +103,36 @@ class CommandTests(PeerTestCase):
         target = f"127.0.0.1:{reserved_port()}"
         ended = run_simulator("--grpc", target, "--seconds", "0.3")
         self.assertEqual(ended.returncode, 1)
-        self.assertRegex(
-            ended.stderr, rf"python -m vizd.sim: no daemon at {target} accepted a stream \(UNAVAILABLE: .*\)\n$"
-        )
+        self.assertRegex(ended.stderr, rf"vizctl: no daemon at {target} accepted a stream \(UNAVAILABLE: .*\)\n$")
 
     def test_when_another_process_publishes_as_its_nodes_it_reports_this_and_fails(self) -> None:
         peer = self.converse(aborting(grpc.StatusCode.FAILED_PRECONDITION))
         ended = run_simulator("--grpc", peer.target, "--nodes", "1", "--seconds", "0.3")
         self.assertEqual(ended.returncode, 1)
-        self.assertIn("python -m vizd.sim: another process publishes as these nodes\n", ended.stderr)
-
-    def test_invalid_credentials_and_durations_are_reported(self) -> None:
-        for options, complaint in (
-            (["--seconds", "long"], "'long' is not a number of seconds"),
-            (["--token-file", "absent"], "argument --token-file: cannot read 'absent'"),
-            (["--tls-cert", "absent"], "--tls-cert and --tls-key need --tls-ca"),
-            (["--tls-ca", "absent"], "'absent' is not a PEM file"),
-        ):
-            with redirect_stderr(io.StringIO()) as messages:
-                self.assertRaises(SystemExit, parse_options, options, "simulate")
-            self.assertIn(complaint, messages.getvalue())
+        self.assertIn("vizctl: another process publishes as these nodes\n", ended.stderr)
 
     def test_an_invalid_option_is_reported_in_one_line_that_names_it(self) -> None:
         for options, complaint in (
-            (["--nodes", "0"], "argument --nodes: '0' is not a whole number from 1 to 1000"),
-            (["--rate", "fast"], "argument --rate: 'fast' is not a whole number from 10 to 100000"),
-            (["--seconds", "nan"], "argument --seconds: 'nan' is not a number of seconds above 0"),
-            (
-                ["--grpc", "http://a:1"],
-                "argument --grpc: 'http://a:1' does not have the form HOST:PORT, such as 127.0.0.1:9091",
-            ),
-            (["--grpc", "9091"], "argument --grpc: '9091' does not have the form HOST:PORT, such as 127.0.0.1:9091"),
-            (
-                ["--scenario", "flood"],
-                f"argument --scenario: 'flood' is not one of {', '.join(SCENARIOS)}",
-            ),
-            (["--scenario", "partition", "--nodes", "2"], "argument --nodes: partition needs 3 or more"),
-            (["--scenario", "no-leader"], "argument --scenario: no-leader needs --as-of-today"),
+            (["--nodes", "0"], "'--nodes': 0 is not in the range 1<=x<=1000"),
+            (["--rate", "fast"], "'--rate': 'fast' is not a valid integer"),
+            (["--seconds", "long"], "'--seconds': 'long' is not a valid"),
+            (["--seconds", "nan"], "'--seconds': nan is not a number of seconds above 0"),
+            (["--grpc", "http://a:1"], "--grpc: 'http://a:1' does not have the form HOST:PORT, such as 127.0.0.1:9091"),
+            (["--grpc", "9091"], "--grpc: '9091' does not have the form HOST:PORT, such as 127.0.0.1:9091"),
+            (["--scenario", "flood"], f"--scenario: 'flood' is not one of {', '.join(SCENARIOS)}"),
+            (["--scenario", "partition", "--nodes", "2"], "--nodes: partition needs 3 or more"),
+            (["--scenario", "no-leader"], "--scenario: no-leader needs --as-of-today"),
             (
                 ["--scenario", "shard-move", "--as-of-today"],
-                f"argument --scenario: 'shard-move' is not one of {', '.join(possible_scenarios(True))}",
+                f"--scenario: 'shard-move' is not one of {', '.join(possible_scenarios(True))}",
             ),
-            (["--colour"], "unrecognized arguments: --colour"),
+            (["--token-file", "absent"], "cannot read 'absent'"),
+            (["--tls-cert", "absent"], "--tls-cert and --tls-key need --ca"),
+            (["--ca", "absent"], "'absent' is not a PEM file"),
+            (["--url", "http://192.0.2.1:9090"], "give the gRPC port of that daemon as --grpc HOST:PORT"),
+            (["--colour"], "no such option '--colour'"),
         ):
             ended = run_simulator(*options)
-            self.assertEqual((ended.returncode, ended.stderr), (2, f"python -m vizd.sim: {complaint}\n"))
+            [line] = ended.stderr.splitlines()
+            self.assertEqual(ended.returncode, 2, line)
+            self.assertIn(complaint, line)

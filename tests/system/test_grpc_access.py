@@ -56,7 +56,7 @@ class AccessTests(SynchronousTestCase):
         """Run a simulation until ``until`` is true of the stats. Return its exit status and its output."""
         options = ("--grpc", f"127.0.0.1:{daemon.grpc_port}", "--token-file", str(token_file), "--nodes", "3")
         with Child(
-            [sys.executable, "-m", "vizd.sim", *options, "--tls-ca", str(self.authority.path)],
+            [sys.executable, "-m", "vizd.sim", *options, "--ca", str(self.authority.path)],
             env=environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         ) as process:  # fmt: skip
             try:

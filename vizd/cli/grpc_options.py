@@ -14,9 +14,9 @@ import click
 from click.core import ParameterSource
 
 from vizd.cli.options import FILE_PATH, Command, CommonOptions
-from vizd.cli.text import escape_unprintable
 from vizd.client.credentials import Token, first_token, tls_credentials
 from vizd.client.errors import DaemonError
+from vizd.util.printable import escape_unprintable
 
 # gRPC loads slowly, and few commands need it.
 if TYPE_CHECKING:
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "grpc_target",
-    "grpc_target_at_url",
     "grpc_credentials",
     "grpc_token",
     "operator_access",
@@ -59,7 +58,7 @@ def with_client_certificate(command: Command) -> Command:
         "--tls-cert",
         type=FILE_PATH,
         metavar="FILE",
-        help="PEM file with a certificate for NODE, if the daemon requires one",
+        help="PEM file with a client certificate, if the daemon requires one",
     )
     with_key = click.option("--tls-key", type=FILE_PATH, metavar="FILE", help="PEM file with the key of --tls-cert")
     return with_certificate(with_key(command))
@@ -113,15 +112,15 @@ def grpc_target(options: CommonOptions, target: str) -> str:
         raise click.UsageError(
             f"{context.info_name} does not use --url: give the gRPC port of that daemon as --grpc HOST:PORT"
         )
-    return grpc_target_at_url(options, target)
+    return _grpc_target_at_url(options, target)
 
 
-def grpc_target_at_url(options: CommonOptions, default: str) -> str:
+def _grpc_target_at_url(options: CommonOptions, default: str) -> str:
     """Return the gRPC port of the daemon at ``--url``. If it is not known, warn and return ``default``."""
     try:
         return asyncio.run(_request_grpc_target(options))
     except (DaemonError, ValueError, LookupError, TypeError) as error:
-        # The user may have a token only for the gRPC port, which has always been enough.
+        # The user may have a token only for the gRPC port, which is all that these commands need.
         warning = f"--url does not tell its gRPC port ({error}); {default} is used, and may be another daemon"
         click.echo(f"warning: {escape_unprintable(warning)}", err=True)
         return default
@@ -138,8 +137,7 @@ async def _request_grpc_target(options: CommonOptions) -> str:
         stats = await api.stats()
     url = urlsplit(api.address.url)
     used_port = url.port or _DEFAULT_PORTS[url.scheme]
-    # Release 1.0.0 does not name its HTTP port.
-    own_port = stats.get("http_port", used_port)
+    own_port = stats["http_port"]
     if own_port != used_port:
         # A container or a tunnel maps the ports, so the number of the gRPC port may be that of another daemon here.
         raise ValueError(f"port {used_port} is forwarded to port {own_port}, so give --grpc")

@@ -12,7 +12,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "PUBLISHER_TERMS",
-    "SIMULATOR_TERMS",
     "VIZCTL_TERMS",
     "VIZCTL_TERMS_WITHOUT_CERTIFICATE",
     "TlsAdvice",
@@ -51,7 +50,6 @@ VIZCTL_TERMS_WITHOUT_CERTIFICATE = VIZCTL_TERMS._replace(
     to_present_certificate="this command cannot connect, because it has no --tls-cert"
 )
 """For the commands that have no ``--tls-cert``."""
-SIMULATOR_TERMS = VIZCTL_TERMS._replace(to_use_tls="give its CA as --tls-ca", to_use_no_tls="leave out --tls-ca")
 
 
 class TlsAdvice:

@@ -7,26 +7,21 @@ its log and requests the state, the publishers restate it, as those of real node
 
 import asyncio
 import logging
-import secrets
 import time
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
+from functools import partial
 from itertools import groupby, repeat
 from operator import itemgetter
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Unpack
 
-import grpc
-
-from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
+from vizd.client.simulated import SimulatedAccess, simulated_publishers
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
-from vizd.client.tls_advice import TlsAdvice, TlsTerms
 from vizd.events.from_json import event_from_json
-from vizd.events.simulations import simulated_incarnation
-from vizd.events.watchers import FREE_BITS
 from vizd.incident_file.reader import IncidentReader, is_of_watcher
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -201,21 +196,14 @@ class Replay:
         *,
         speed: float | None = 1.0,
         shift: bool = True,
-        is_forced: bool = False,
-        token: Token | None = None,
-        credentials: grpc.ChannelCredentials | None = None,
-        tls_name: str | None = None,
-        tls_terms: TlsTerms | None = None,
         progress: Callable[[int], None] | None = None,
         on_stored: Callable[[], None] = lambda: None,
+        **access: Unpack[SimulatedAccess],
     ) -> None:
         """
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param speed: a multiple of real time; ``None``: as fast as the daemon accepts the events.
         :param shift: whether to move the times of the events so that the incident starts now.
-        :param is_forced: the nodes replace real ones with their numbers and names. Otherwise they give way to these.
-        :param token: is passed to each ``Publisher``, as are ``credentials`` and ``tls_name``.
-        :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
         :param progress: called in another thread, with the end of the next window.
         :param on_stored: called in another thread after the last event, before the streams are closed.
         """
@@ -225,25 +213,8 @@ class Replay:
         self._progress = progress
         self._on_stored = on_stored
         self._thread = PublisherThread("vizd-replay")
-        tls_advice = TlsAdvice(tls_terms, credentials)
-
-        def create_publisher(node: int, name: str) -> Publisher:
-            return Publisher(
-                target,
-                node,
-                name,
-                node_version=NODE_VERSION,
-                incarnation=simulated_incarnation(secrets.randbits(FREE_BITS), is_forced=is_forced),
-                thread=self._thread,
-                token=token,
-                credentials=credentials,
-                tls_name=tls_name,
-                tls_advice=tls_advice,
-                timing=_TIMING,
-                log=_log,
-            )
-
-        self._streams = _Streams(target, create_publisher)
+        create_publisher = simulated_publishers(target, NODE_VERSION, self._thread, _log, **access)
+        self._streams = _Streams(target, partial(create_publisher, timing=_TIMING))
         self.result = ReplayResult()
 
     def start(self) -> "Future[None]":

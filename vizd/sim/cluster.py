@@ -27,16 +27,13 @@ from vizd.sim.model.real_nodes.shard_opener import ShardOpener
 from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
 from vizd.sim.model.uplink import Uplink
+from vizd.sim.options import MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE
 from vizd.sim.scenarios import DEFAULT_SCENARIO, possible_scenarios
 from vizd.sim.scenarios.scenario import Scenario, ScenarioCluster
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["MAX_NODES", "MAX_RATE", "MAX_SHARDS", "MIN_RATE", "SimulatedCluster"]
+__all__ = ["SimulatedCluster"]
 
-MAX_NODES = 1_000
-MAX_SHARDS = 10_000
-MIN_RATE = 10
-MAX_RATE = 100_000
 MAX_STEP_MS = 1_000
 """The longest simulated step. If more time has passed, the simulation was suspended, and the excess has no events."""
 

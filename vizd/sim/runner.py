@@ -6,22 +6,17 @@ publishers reconnect as those of real nodes do.
 
 import asyncio
 import logging
-import secrets
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
+from typing import Unpack
 
-import grpc
-
-from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
+from vizd.client.simulated import SimulatedAccess, simulated_publishers
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
-from vizd.client.tls_advice import TlsAdvice, TlsTerms
-from vizd.events.simulations import simulated_incarnation
-from vizd.events.watchers import FREE_BITS
 from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.encoded import EncodedEvent
@@ -67,50 +62,28 @@ def wall_ms() -> int:
 class SimulationRunner:
     """Runs a simulation once, until it is stopped. A node that is down has no stream."""
 
-    def __init__(
-        self,
-        cluster: SimulatedCluster,
-        target: str,
-        *,
-        token: Token | None = None,
-        credentials: grpc.ChannelCredentials | None = None,
-        tls_name: str | None = None,
-        tls_terms: TlsTerms | None = None,
-        is_forced: bool = False,
-    ) -> None:
+    def __init__(self, cluster: SimulatedCluster, target: str, **access: Unpack[SimulatedAccess]) -> None:
         """
         :param cluster: a new cluster whose start time is ``wall_ms()``.
         :param target: address of the daemon's gRPC port, such as ``127.0.0.1:9091``.
-        :param token: passed to each ``Publisher``, like ``credentials`` and ``tls_name``.
-        :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
-        :param is_forced: the nodes replace real ones with their numbers and names. Otherwise they give way to these.
         """
         self._cluster = cluster
         self._thread = PublisherThread("vizd-simulation")
         node_count = len(cluster.names)
         events_per_node = max(MIN_EVENTS_PER_NODE, min(MAX_EVENTS_PER_NODE, MAX_BUFFERED_EVENTS // node_count))
         linger_s = max(TICK_S, min(MAX_LINGER_S, node_count / MAX_MESSAGES_PER_S))
-        tls_advice = TlsAdvice(tls_terms, credentials)
+        create_publisher = simulated_publishers(target, NODE_VERSION, self._thread, _nodes_log, **access)
 
         def make_publisher(node: int, name: str, cleared: WaitUntilCleared) -> Publisher:
             max_events = cluster.uplinks[node].max_buffered_events or events_per_node
-            return Publisher(
-                target,
+            return create_publisher(
                 node,
                 name,
-                node_version=NODE_VERSION,
-                incarnation=simulated_incarnation(secrets.randbits(FREE_BITS), is_forced=is_forced),
-                thread=self._thread,
-                token=token,
-                credentials=credentials,
-                tls_name=tls_name,
-                tls_advice=tls_advice,
                 max_buffered_events=max_events,
                 max_buffered_bytes=max_events * BYTES_PER_BUFFERED_EVENT,
                 timing=StreamTiming(linger_s=linger_s),
                 now_ms=lambda: wall_ms() + cluster.clock_errors_ms.get(node, 0),
                 cleared=cleared,
-                log=_nodes_log,
             )
 
         self._processes = {

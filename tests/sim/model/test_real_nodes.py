@@ -10,10 +10,11 @@ from twisted.trial.unittest import TestCase
 from tests.support.events.kinds import EMITTED
 from tests.support.sim.event_record import Entry, EventRecord, history_of
 from tests.support.sim.recording_context import START_MS, RecordingContext
-from vizd.sim.cluster import MAX_NODES, SimulatedCluster
+from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.real_nodes.engine import RealNodeEngine
 from vizd.sim.model.real_nodes.reporting import default_rate, node_number, raft_server_number
 from vizd.sim.model.replica import Disk
+from vizd.sim.options import MAX_NODES
 from vizd.sim.scenarios import possible_scenarios
 from vizd.wire.vizd_pb2 import LsmEvt, VizEvent
 

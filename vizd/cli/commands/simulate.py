@@ -1,71 +1,128 @@
-"""The command ``simulate``: ``python -m vizd.sim`` with the common options.
+"""The options and the help of the command ``simulate``. ``run_simulation`` does the work.
 
-Click only finds the command. The simulator's parser reads all its arguments, with the options of ``vizctl`` added.
+The simulator loads gRPC and protobuf, which is slow. So it is imported only when this command runs or shows its help.
 """
 
-import argparse
-import sys
-from functools import partial
+import math
 from pathlib import Path
+from typing import Any
 
 import click
 
-from vizd.cli.grpc_options import grpc_target_at_url
-from vizd.cli.nodes_over_http import connected_nodes_over_http
-from vizd.cli.options import DEFAULT_URL, CommonOptions
-from vizd.cli.running import PIPE_CLOSED
-from vizd.client.tls_advice import VIZCTL_TERMS
+from vizd.cli.grpc_options import (
+    grpc_target,
+    operator_access,
+    with_client_certificate,
+    with_force,
+    with_grpc_target,
+    with_publish_token,
+)
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.sim.options import DEFAULT_RATE, MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE, SimulationOptions
 
 __all__ = ["simulate"]
 
-_NAME = "vizctl simulate"
-"""The name of the program in the simulator's help and errors."""
+
+class _SimulateCommand(click.Command):
+    """A command whose help ends with the scenarios."""
+
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS
+        from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
+
+        sections = {
+            f"Scenarios (the default is {DEFAULT_SCENARIO})": SCENARIOS,
+            "With --as-of-today only": REAL_NODE_SCENARIOS,
+        }
+        for heading, scenarios in sections.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name, scenario.description) for name, scenario in scenarios.items()])
 
 
-@click.command(add_help_option=False, context_settings={"ignore_unknown_options": True})
-@click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
-@click.pass_context
-def simulate(context: click.Context, arguments: tuple[str, ...]) -> None:
-    """Publish the events of a simulated cluster, until Ctrl-C. Its --help lists the scenarios."""
-    # Imported here because they load gRPC, which is slow.
-    from vizd.sim.__main__ import run
-    from vizd.sim.options import DEFAULT_GRPC, complete_options, create_parser
+def _check_seconds(_context: click.Context, _option: click.Parameter, seconds: float | None) -> float | None:
+    # ``click.FloatRange`` would accept NaN.
+    if seconds is not None and not 0 < seconds < math.inf:
+        raise click.BadParameter(f"{seconds:g} is not a number of seconds above 0")
+    return seconds
 
-    parser = create_parser(_NAME)
-    _add_common_options(parser)
-    # The options before the command, and the variables, apply unless the option is given after the command.
-    parser.set_defaults(grpc=None, **(context.obj or {}))
-    simulation = parser.parse_args(arguments)
 
-    # For the gRPC port, each of these has a replacement that takes precedence.
-    http_token_file = simulation.token_file
-    simulation.token_file = simulation.publish_token_file or http_token_file
-    if not simulation.tls_ca:
-        simulation.tls_ca = simulation.ca
-        simulation.tls_terms = VIZCTL_TERMS
-    complete_options(parser, simulation)
+@click.command(cls=_SimulateCommand)
+@with_grpc_target
+@click.option(
+    "--nodes", type=click.IntRange(1, MAX_NODES), default=5, show_default=True, metavar="N", help="number of nodes"
+)
+@click.option(
+    "--shards", type=click.IntRange(1, MAX_SHARDS), default=24, show_default=True, metavar="N", help="number of shards"
+)
+@click.option(
+    "--rate",
+    type=click.IntRange(MIN_RATE, MAX_RATE),
+    metavar="N",
+    help="events per second of the whole cluster; one real node under heavy writes sends 90."
+    f" The default is {DEFAULT_RATE}, or with --as-of-today that of an idle cluster",
+)
+@click.option("--scenario", metavar="NAME", help="what happens in the cluster, repeatedly; see below")
+@click.option(
+    "--as-of-today",
+    is_flag=True,
+    help="simulate nodes as they are today: they report only Wal, Lsm, SlotHeat, some Compaction events and elected"
+    " leaders, under hashed node numbers; they open a shard at its first request, and lose Raft terms when they"
+    " restart",
+)
+@click.option("--seed", type=int, metavar="N", help="the same seed gives the same events  [random]")
+@click.option("--seconds", type=float, callback=_check_seconds, metavar="N", help="stop after N seconds  [never]")
+@with_force
+@with_publish_token
+@with_client_certificate
+@with_common_options
+def simulate(
+    options: CommonOptions,
+    target: str,
+    publish_token_file: Path | None,
+    tls_cert: Path | None,
+    tls_key: Path | None,
+    **values: Any,
+) -> None:
+    """Publish the events of a simulated cluster, until Ctrl-C.
 
-    has_url = simulation.url is not None
-    url = simulation.url if has_url else DEFAULT_URL
-    common = CommonOptions(url=url, has_url=has_url, token_file=http_token_file, ca=simulation.tls_ca)
-    if simulation.grpc is None:
-        simulation.grpc = grpc_target_at_url(common, DEFAULT_GRPC) if has_url else DEFAULT_GRPC
-    ask_http_port = partial(connected_nodes_over_http, common, simulation.grpc)
+    At the end, it prints how many events the daemon has stored. A client certificate must have the names of all nodes.
+    """
+    from vizd.cli.commands.run_simulation import run_simulation
+
+    simulation = SimulationOptions(**values)
+    _check_scenario(simulation)
+    _check_target(target)
     try:
-        sys.exit(run(simulation, _NAME, ask_elsewhere=ask_http_port, refuses_connected=True))
-    except BrokenPipeError:
-        sys.exit(PIPE_CLOSED)
+        token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
+        # Each stream reads the token file again. An invalid file is reported now, and not waited for.
+        if callable(token):
+            token()
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
+    target = grpc_target(options, target)
+    run_simulation(simulation, target, token=token, credentials=credentials, is_json=options.is_json)
 
 
-def _add_common_options(parser: argparse.ArgumentParser) -> None:
-    """Add those that the simulator lacks. Their values have the same names as in ``store_options``."""
-    group = parser.add_argument_group("options of vizctl")
-    group.add_argument("--url", metavar="URL", help="URL of the daemon, which is asked for its gRPC port")
-    group.add_argument("--ca", type=Path, metavar="FILE", help="the same as --tls-ca")
-    group.add_argument(
-        "--publish-token-file",
-        type=Path,
-        metavar="FILE",
-        help="file with the token for the gRPC port, if it is not the one in --token-file",
-    )
-    group.add_argument("--no-color", action="store_true", help="has no effect, because this command uses no colours")
+def _check_scenario(simulation: SimulationOptions) -> None:
+    """:raises click.UsageError: there is no such scenario, or it does not work with the other options."""
+    from vizd.sim.scenarios import DEFAULT_SCENARIO, possible_scenarios
+    from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
+
+    name = DEFAULT_SCENARIO if simulation.scenario is None else simulation.scenario
+    if name in REAL_NODE_SCENARIOS and not simulation.as_of_today:
+        raise click.UsageError(f"--scenario: {name} needs --as-of-today")
+    scenarios = possible_scenarios(simulation.as_of_today)
+    if name not in scenarios:
+        raise click.UsageError(f"--scenario: {name!r} is not one of {', '.join(scenarios)}")
+    min_nodes = scenarios[name].min_nodes
+    if simulation.nodes < min_nodes:
+        raise click.UsageError(f"--nodes: {name} needs {min_nodes} or more")
+
+
+def _check_target(target: str) -> None:
+    """:raises click.UsageError: no daemon can ever answer there, so waiting for one would not help."""
+    host, _, port = target.rpartition(":")
+    is_host = host != "" and "/" not in host
+    is_port = port.isascii() and port.isdigit() and 0 < int(port) < 65_536
+    if not (is_host and is_port):
+        raise click.UsageError(f"--grpc: {target!r} does not have the form HOST:PORT, such as 127.0.0.1:9091")
