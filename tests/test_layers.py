@@ -38,8 +38,7 @@ ALLOWED_PACKAGES = {
                             "diagnosis.findings"),
     "diagnosis/availability": ("messages", "eventlog.window", "state.codec", "diagnosis.verdicts.status",
                                "diagnosis.incidents", "util.time_units"),
-    "legacy": ("eventlog.window", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.incidents", "client",
-               "incident_file.chunks", "incident_file.content", "incident_file.writer"),
+    "legacy": ("eventlog.window", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.incidents"),
     "stream": ("events", "messages", "eventlog", "state", "util.bounded", "util.time_units"),
     "schema": ("events", "messages", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.engines",
                "stream"),
@@ -59,18 +58,21 @@ ALLOWED_PACKAGES = {
     "monitoring": ("diagnosis.archive", "events", "messages", "eventlog", "state", "diagnosis.verdicts",
                    "diagnosis.findings", "diagnosis.incidents", "stream", "schema", "ingest", "web", "config",
                    "coalescer", "staleness", "folds", "util"),
-    "client": ("wire", "messages", "events", "access.certificates", "util.text_file"),
+    "client": ("wire", "messages", "events", "access.certificates", "util.printable", "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
     "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.private_file", "util.set_aside", "util.suspend"),
-    "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
+    "incident_file": ("client", "events", "wire", "eventlog", "state", "folds"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
             "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
-            "util.name_hints", "util.time_units", "util.waiting_write"),
+            "util.name_hints", "util.printable", "util.time_units", "util.waiting_write"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
+
+ENTRY_POINT = "vizd.sim.__main__"
+"""Runs a command of ``vizctl``. No module imports it."""
 
 ALLOWED_DEPENDENCIES = {
     "wire": ("google.protobuf",),
@@ -97,11 +99,11 @@ ALLOWED_DEPENDENCIES = {
     "monitoring": ("prometheus_client", "twisted", "zope.interface"),
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
     "client/tx": ("OpenSSL", "twisted", "websockets", "zope.interface"),
-    "incident_file": ("grpc", "msgpack", "msgspec", "zope.interface", "zstandard"),  # gRPC only for a type.
+    "incident_file": ("msgpack", "msgspec", "zope.interface", "zstandard"),
     "diagnosis/notify": ("apprise", "httpx", "msgspec", "requests", "twisted", "urllib3"),
-    "cli": ("click", "grpc", "msgspec", "rich"),  # As with incident_file.
+    "cli": ("click", "grpc", "msgspec", "rich"),  # gRPC only for a type.
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
-    "sim": ("grpc",),  # As above.
+    "sim": (),
 }
 """What each package may import besides ``vizd`` and the standard library."""
 
@@ -242,7 +244,7 @@ class ImportGraph(TestCase):
             permitted = [f"vizd.{package.replace('/', '.')}", *(f"vizd.{each}" for each in allowed)]
             for path in modules(package):
                 for name in imports(path):
-                    if name != "vizd" and is_within(name, "vizd"):
+                    if name != "vizd" and is_within(name, "vizd") and name_of(path) != ENTRY_POINT:
                         self.assertTrue(any(is_within(name, each) for each in permitted), f"{name_of(path)}: {name}")
 
     def test_a_package_imports_only_allowed_dependencies(self) -> None:

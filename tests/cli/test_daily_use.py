@@ -11,10 +11,11 @@ from tests.support.incident_maps import START_MS, incident
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.vizctl import VizctlCase, environment
+from tests.support.top_inputs import shard_is
 from tests.support.web.scripted_daemon import ScriptedDaemon
 from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable
 from vizd.cli.times import TIME_TYPE
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent, WalEvt
 
 
@@ -41,17 +42,17 @@ class TimeTests(SynchronousTestCase):
             ("1600000000001", "2020-09-13T12:26:40.001Z"),
             ("1000", "1970-01-01T00:00:01.000Z"),
         ):
-            self.assertEqual(clock(TIME_TYPE.convert(typed, None, None).resolve(START_MS)), expected, typed)
+            self.assertEqual(time_text(TIME_TYPE.convert(typed, None, None).resolve(START_MS)), expected, typed)
 
     def test_a_time_of_day_as_the_end_follows_the_beginning(self) -> None:
         end = TIME_TYPE.convert("22:20", None, None).resolve(START_MS, after_ms=START_MS - 60_000)
-        self.assertEqual(clock(end), "2023-11-14T22:20:00.000Z")
+        self.assertEqual(time_text(end), "2023-11-14T22:20:00.000Z")
 
 
 class ShardLoadTests(SynchronousTestCase):
     def test_a_load_below_1_has_decimals(self) -> None:
         table = ShardTable({}, {1: "up"}, {})
-        status = {"shard": 1, "state": "led", "leader": 1, "replicas": [], "writes": "yes", "writes_reason": "majority"}
+        status = shard_is(1, leader=1) | {"writes": "yes", "writes_reason": "majority"}
         for per_s, text in ((0.0, "0"), (0.02, "0.02"), (0.25, "0.25"), (0.5, "0.5"), (1.25, "1"), (1240.0, "1,240")):
             _, line = table.lines([status | {"reads_per_s": per_s, "writes_per_s": per_s}], 200)
             self.assertIn(f" {text} reads/s, {text} writes/s", line.plain)
@@ -60,7 +61,7 @@ class ShardLoadTests(SynchronousTestCase):
 class ShardOrderTests(SynchronousTestCase):
     def test_each_column_has_the_worst_first_and_unknown_values_last(self) -> None:
         def row(shard: int, leader: int | None, writes: str, reason: str, nodes: list[int], **more: Any) -> Any:
-            status = {"shard": shard, "state": "led" if leader else "none", "leader": leader, "replicas": nodes}
+            status = shard_is(shard, leader, "led" if leader else "none") | {"replicas": nodes}
             return status | {"writes": writes, "writes_reason": reason} | more
 
         def load(reads: int, writes: int) -> Any:
@@ -200,12 +201,12 @@ class DaemonTests(VizctlCase):
 
 
 def summary(severity: str | None, up: int = 2) -> dict[str, Any]:
-    counts = {"nodes": {"total": 2, "up": up}, "shards": {"total": 1, "led": 1}}
+    counts = {"nodes": {"total": 2, "up": up}, "shards": {"total": 1, "led": 1, "with_writes": 1}}
     return {"summary": {"severity": severity, "title": "It.", "rest": "", "also": "", "short": "", **counts}}
 
 
 class OtherDaemonTests(VizctlCase):
-    """Daemons with another clock, of older versions, or with problems of their own."""
+    """Daemons with another clock, or with problems of their own."""
 
     def setUp(self) -> None:
         """Do not start the daemon of ``VizctlCase``."""
@@ -216,11 +217,10 @@ class OtherDaemonTests(VizctlCase):
         self.assertIn(f"/api/incidents?from={START_MS}", daemon.targets)
         daemon = ScriptedDaemon(self, [{"type": "connected", "version": "", "server_time_ms": START_MS}])
         at_ms = json.loads(self.vizctl("--url", daemon.url, "top", "--json", "--once").stdout)["at_ms"]
-        self.assertEqual(clock(at_ms)[:10], "2023-11-14")
+        self.assertEqual(time_text(at_ms)[:10], "2023-11-14")
 
     def test_the_exit_status_of_status(self) -> None:
         well, degraded = [{"status": "ok"}], [{"status": "degraded", "reasons": ["the disk is full"]}]
-        first_version = {"coverage": [{"nodes": [{"node": 1, "name": "a", "connected": True, "lost": []}]}]}
         idle = summary(None)
         idle["summary"]["shards"] = {"total": 3, "led": 3, "with_writes": 0, "pausing": 3}
         unopened = summary(None)
@@ -235,7 +235,7 @@ class OtherDaemonTests(VizctlCase):
             ({"incidents": [summary(None)], "health": [{**degraded[0], "reasons": ["b", "a"], "warnings": ["a"]}]}, 3),
             ({"incidents": [{"another": "program"}]}, 3),
             ({"incidents": [401]}, 3),
-            ({**first_version, "insight": [{"findings": []}], "health": well}, 0),
+            ({"incidents": [404], "health": well}, 3),
         ]
         for answers, status in cases:
             self.vizctl("status", "--url", ScriptedDaemon(self, **answers).url, status=status)
@@ -244,16 +244,3 @@ class OtherDaemonTests(VizctlCase):
         )
         for arguments in (("status", "--all"), ("--all", "status")):
             self.trouble(*arguments, status=3)
-
-    def test_of_an_older_daemon_shards_prints_the_leaders(self) -> None:
-        statuses = [{"shard": 1, "state": "led", "leader": 5}, {"shard": 2, "state": "none", "leader": None}]
-        daemon = ScriptedDaemon(
-            self,
-            cluster=[{"statuses": statuses}],
-            state=[{"nodes": [{"node": 5, "name": "db-5", "state": "alive"}]}],
-            incidents=[{"incidents": []}],
-        )
-        done = self.vizctl("--url", daemon.url, "shards")
-        rows = [" ".join(line.split()) for line in done.stdout.splitlines()[1:]]
-        self.assertEqual(rows, ["2 no leader none - - - - -", "1 - db-5 - - - - -"])
-        self.assertIn("older version", done.stderr)

@@ -7,8 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import event_json
 from tools.samples import sample
 from vizd.cli.event_text import TYPE_LABELS, event_text, event_text_with_reporter, subject_text, with_known_nodes
-from vizd.cli.shard_text import shard_text
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 from vizd.events.catalogue import KINDS
 from vizd.util.time_units import two_units_text
 
@@ -81,15 +80,6 @@ class EventTextTests(SynchronousTestCase):
         self.assertEqual(line(with_known_nodes(event, {2})), "Wal | N2 | fsync 5 ms")
         self.assertEqual(line(with_known_nodes(event, {0, 2})), "Wal | N0 | fsync 5 ms")
 
-    def test_a_shard_of_an_older_daemon_is_described_by_its_leader(self) -> None:
-        for state, reason, last_leader, text in (
-            ("led", "elected", None, ""),
-            ("none", "dead", 2, "no leader: dead, last led by N2"),
-            ("unknown", "disconnected", None, "leader not known: disconnected"),
-        ):
-            status = {"state": state, "reason": reason, "last_leader": last_leader}
-            self.assertEqual(shard_text(status, "N{}".format), text)
-
 
 class TimeTextTests(SynchronousTestCase):
     def test_a_duration_has_its_two_largest_units(self) -> None:
@@ -99,4 +89,4 @@ class TimeTextTests(SynchronousTestCase):
         )
 
     def test_a_time_without_a_date_is_shown_as_a_number(self) -> None:
-        self.assertEqual([clock(ms) for ms in (None, -1, 2**63)], ["-", "-1 ms", f"{2**63} ms"])
+        self.assertEqual([time_text(ms) for ms in (None, -1, 2**63)], ["-", "-1 ms", f"{2**63} ms"])

@@ -9,11 +9,8 @@ from tests.support.events.decoded import event_json
 from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.simulator import run_simulator as simulate
-from tests.support.processes.vizctl import NAME, VizctlCase
+from tests.support.processes.vizctl import VizctlCase
 from tests.support.tokens import token_named
-from vizd.cli import nodes_over_http
-from vizd.cli.nodes_over_http import connected_nodes_over_http
-from vizd.cli.options import CommonOptions
 from vizd.client.publisher import Publisher
 from vizd.incident_file.writer import IncidentWriter
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
@@ -106,14 +103,11 @@ class ConnectedNodesTests(VizctlCase):
         self.assertIn("(1)", self.trouble("replay", file, *options))
         self.vizctl("simulate", *options, "--seconds", "0.3", "--as-of-today")
 
-    def test_the_simulation_without_vizctl_warns_and_publishes(self) -> None:
-        self.disconnect()
-        self.node = self.daemon.publisher(1, "node-1")
-        self.addCleanup(self.node.close)
+    def test_the_module_of_the_simulator_is_refused_too(self) -> None:
         done = simulate(*self.options, "--seconds", "1")
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn(f"warning: connected to {self.target}: node-1 (1).", done.stderr)
-        self.assertEqual(self.node.wait_end()[1].name, "ABORTED")
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertRegex(done.stderr, rf"connected to {self.target}: .* \(1\)\..* --force")
+        self.check_connected()
 
     def test_a_simulation_with_force_replaces_the_node(self) -> None:
         self.disconnect()
@@ -141,27 +135,11 @@ class ConnectedNodesTests(VizctlCase):
         self.assertIn("node-1 (1)", messages)
         self.assertEqual((status, node.stats.streams), (1, 1))
 
-    def earlier_grpc_port(self) -> str:
-        """Return the address of a gRPC server that has only ``Publish``, as the daemons of earlier releases."""
-        peer = ScriptedPeer(store_all).__enter__()
-        self.addCleanup(peer.__exit__)
-        return peer.target
-
-    def test_an_earlier_daemon_is_asked_at_the_url(self) -> None:
-        options = ("--grpc", self.earlier_grpc_port(), "--url", self.url)
-        for command in (("replay", self.exported()), ("simulate", "--seconds", "1")):
-            [line] = self.vizctl(*command, *options, status=1).stderr.splitlines()
-            self.assertIn("(1)", line)
-
-    def test_if_an_earlier_daemon_cannot_be_asked_there_is_a_warning(self) -> None:
-        options = ("--grpc", self.earlier_grpc_port(), "--url", f"http://{self.closed_port()}")
+    def test_behind_a_proxy_that_passes_on_only_publish_there_is_a_warning(self) -> None:
+        proxy = self.enterContext(ScriptedPeer(store_all))
         for command in (("replay", self.exported(), "--speed", "max"), ("simulate", "--seconds", "0.3")):
-            self.assertIn("a connected one may be replaced", self.vizctl(*command, *options).stderr)
-
-    def test_without_a_url_only_the_daemon_of_the_grpc_port_is_asked(self) -> None:
-        self.patch(nodes_over_http, "HTTP_PORT", self.daemon.http_port)
-        self.assertEqual(connected_nodes_over_http(CommonOptions(), self.target), {1: NAME})
-        self.assertIsNone(connected_nodes_over_http(CommonOptions(), self.closed_port()))
+            messages = self.vizctl(*command, "--grpc", proxy.target).stderr
+            self.assertRegex(messages, "does not list the daemon's nodes.*let the proxy pass on .*/ListConnectedNodes")
 
 
 class ConnectionOptionsTests(VizctlCase):

@@ -63,9 +63,7 @@ class ModelTests(SynchronousTestCase):
 
     def test_the_verdict_has_the_most_severe_open_finding_and_the_number_of_others(self) -> None:
         self.assertEqual(verdict_of(self.model), ("unknown", "No node has published anything yet."))
-        self.model.has_statuses = False
         self.model.process_message(batch(fsync(1, 2)), NOW_MS)
-        self.assertEqual(verdict_of(self.model), ("well", "No findings."))
         for each in (finding(1, "warning"), finding(2), finding(3, is_open=False)):
             self.model.process_message(each, NOW_MS)
         severity, sentence = verdict_of(self.model)
@@ -89,7 +87,7 @@ class ModelTests(SynchronousTestCase):
             self.model.process_message(summary, NOW_MS)
             self.assertEqual(verdict_of(self.model)[0], expected)
 
-    def test_the_verdict_is_unknown_and_denies_no_findings_while_a_daemon_with_summaries_has_sent_none(self) -> None:
+    def test_the_verdict_is_unknown_and_denies_no_findings_while_the_daemon_has_sent_no_summary(self) -> None:
         expected = ("unknown", "The daemon has sent no summary, so problems may be missing here.")
         for status in (node_is(1), shard_is(7, 1), shard_is(8, None, "unknown")):
             self.model.update_statuses(cluster(status))
@@ -98,20 +96,21 @@ class ModelTests(SynchronousTestCase):
         self.assertEqual(verdict_of(self.model), expected)
 
     def test_the_verdict_is_unknown_if_data_is_missing(self) -> None:
-        self.model.has_statuses = False
         node = {"node": 1, "name": "one", "connected": False, "lost": [{"events": 7}, {"events": None}]}
         self.model.update_coverage({"nodes": [node]})
-        self.assertEqual(verdict_of(self.model), ("unknown", "No findings, but there is no data from one."))
+        self.assertEqual(
+            verdict_of(self.model), ("unknown", "The daemon has sent no summary, so problems may be missing here.")
+        )
         self.assertEqual(self.model.nodes[1].lost, 7)
         self.model.process_message(Disconnected(reason="gone", retry_s=1), NOW_MS)
         self.assertEqual(verdict_of(self.model)[0], "unknown")
 
-    def test_the_verdict_is_the_summary_of_a_daemon_that_has_one(self) -> None:
+    def test_the_verdict_is_the_summary_if_there_is_one(self) -> None:
         self.model.process_message(finding(2), NOW_MS)
         for severity, up, expected in (("critical", 4, "critical"), (None, 4, "unknown"), (None, 5, "well")):
             summary = Summary(
                 severity=severity, title="Node 2 died 4 s ago.", rest="", also="Also: shard 3.", short="",
-                nodes={"total": 5, "up": up}, shards={"total": 0, "led": 0},
+                nodes={"total": 5, "up": up}, shards={"total": 0, "led": 0, "with_writes": 0},
             )  # fmt: skip
             self.model.process_message(summary, NOW_MS)
             self.assertEqual(verdict_of(self.model), (expected, "Node 2 died 4 s ago. Also: shard 3."))
@@ -265,12 +264,8 @@ class ScreenTests(SynchronousTestCase):
         )
         self.assertEqual(shard_text(failing, str), "writes may fail, led by 2: Many writes fail.")
 
-    def test_of_an_older_daemon_names_states_and_leaders_are_shown(self) -> None:
-        text = self.text_of(
-            node_is(2, "dead") | {"name": "db-2"}, shard_is(1, None, "none"), shard_is(3, None, "unknown")
-        )
-        self.assertRegex(text, r"(?m)^db-2 +dead .*\ngone +no data ")
-        self.assertIn("!! no leader: s1\n?  leader not known: s3", text)
+    def test_without_statuses_a_node_is_shown_by_its_connection_and_its_leads_are_not_known(self) -> None:
+        self.assertRegex(self.text_of(), r"(?m)^gone +no data +- ")
 
     def outage(self) -> Model:
         """Return a cluster with a dead node, a watched one, and 40 shards. Shard 30 has two leaders."""

@@ -81,7 +81,7 @@ class PolledCase(SynchronousTestCase):
         self.cluster.wait(-self.cluster.now_ms % 10_000 / 1_000)
         self.answer: Callable[[str], Answer] = self.cluster.served().json
         answers = [lambda target: self.answer(target)]
-        daemon = ScriptedDaemon(self, coverage=answers, timeline=answers, storage=answers)
+        daemon = ScriptedDaemon(self, cluster=answers, coverage=answers, timeline=answers, storage=answers)
         options = CommonOptions(url=daemon.url)
         self.top = Top(options, Console(file=io.StringIO()), is_live=False)
         self.runner = self.enterContext(asyncio.Runner())
@@ -213,11 +213,6 @@ class CompactionTests(PolledCase):
         self.report("Progress", 1)
         self.cluster.talk(2)
         self.assertEqual(self.shown(), 1)
-
-    def test_with_an_older_daemon_the_events_count(self) -> None:
-        self.answer = lambda _target: 404
-        self.report("Start", 1, 2)
-        self.assertEqual((self.shown(), self.top.model.request_error), (2, None))
 
     def test_while_the_request_fails_the_events_count(self) -> None:
         self.report("Start", 1)

@@ -46,7 +46,7 @@ class PollingTests(SynchronousTestCase):
     def verdict_after_a_hang(self, severity: str | None, title: str) -> Verdict:
         """Show a summary, and request the statuses from a port that answers nothing."""
         self.prepare(cluster=[{"change": 1, "statuses": []}])
-        counts = {"nodes": {"total": 3, "up": 3}, "shards": {"total": 1, "led": 1}}
+        counts = {"nodes": {"total": 3, "up": 3}, "shards": {"total": 1, "led": 1, "with_writes": 1}}
         self.top.model.process_message(Summary(severity=severity, title=title, rest="", also="", short="", **counts), 0)
         _, port = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()
 
@@ -67,9 +67,10 @@ class PollingTests(SynchronousTestCase):
     def test_a_known_problem_stays_visible_while_the_daemon_hangs(self) -> None:
         self.assertEqual(self.verdict_after_a_hang("critical", "A disk is full."), ("critical", "A disk is full."))
 
-    def test_an_endpoint_that_an_older_daemon_lacks_is_no_failure(self) -> None:
+    def test_a_path_that_a_proxy_lacks_is_reported(self) -> None:
         self.prepare(timeline=[404])
-        self.assertRegex(self.poll(self.top.read_nodes), "^live")
+        self.poll(self.top.read_nodes)
+        self.assertRegex(self.top.model.request_error, "/api/timeline refused the request with status 404")
 
     def test_json_of_another_shape_ends_the_polling(self) -> None:
         self.prepare(coverage=[{}])

@@ -12,6 +12,7 @@ from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any
 
+import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
@@ -33,6 +34,7 @@ from vizd.cli.output import Output
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
+from vizd.incident_file.writer import IncidentWriter
 from vizd.wire.vizd_pb2 import (
     SWIM_KIND_ALIVE,
     SWIM_KIND_CONFIRM,
@@ -398,8 +400,10 @@ WINDOW = {"window_start": 1_000, "window_end": 1_050, "events": [EVENT], "summar
 BATCH = {"type": "batch", "data": WINDOW}
 ERROR = {"type": "error", "message": "the end"}
 GAP = {"from_ms": 0, "to_ms": 1_000, "windows": 20, "events": 1_234, "reason": "trimmed"}
-HISTORY = [{"gap": GAP}, WINDOW, {"total_events": 1, "next_from": None}]
+TOTALS = {"total_events": 1, "next_from": None, "log_from_ms": 0}
+HISTORY = [{"gap": GAP}, WINDOW, TOTALS]
 STATE = {"at": 1_000, "position": "here", "events": [EVENT], "unknown": [], "truncated": False}
+STATE |= {"nodes": [], "shards": []}
 
 
 class RareAnswerTests(VizctlCase):
@@ -423,7 +427,7 @@ class RareAnswerTests(VizctlCase):
 
     def test_the_text_names_the_reporter_of_an_event_and_csv_has_it_in_a_column(self) -> None:
         reports = [EVENT | {"node": reporter} for reporter in (2, 3)]
-        history = [WINDOW | {"events": reports}, {"total_events": 2, "next_from": None}]
+        history = [WINDOW | {"events": reports}, TOTALS | {"total_events": 2}]
         daemon = ScriptedDaemon(
             self, stats=[{"newest_event_ms": 1_050}], history=[history], state=[STATE | {"events": reports[:1]}]
         )
@@ -507,14 +511,20 @@ class RareAnswerTests(VizctlCase):
         self.assertEqual([json.loads(line) for line in lines], [{"gap": GAP}, EVENT])
 
     def test_the_attempts_to_get_the_oldest_state_are_limited(self) -> None:
-        for command, attempts in ((("history", "--follow"), 3), (("export", self.mktemp()), 5)):
-            daemon = ScriptedDaemon(self, stats=[{"oldest_event_ms": 500}], history=[HISTORY], state=[410])
-            self.assertIn("status 410", self.trouble("--url", daemon.url, *command))
-            self.assertEqual(sum(each.startswith("/api/state") for each in daemon.targets), attempts)
+        daemon = ScriptedDaemon(self, stats=[{"oldest_event_ms": 500}], history=[HISTORY], state=[410])
+        self.assertIn("status 410", self.trouble("--url", daemon.url, "history", "--follow"))
+        self.assertEqual(sum(each.startswith("/api/state") for each in daemon.targets), 3)
 
     def test_an_export_contains_its_gaps_and_reports_them(self) -> None:
+        answer = io.BytesIO()
+        writer = IncidentWriter(answer)
+        writer.start(url="", from_ms=0, to_ms=1_050, at_ms=1_050, state_is_truncated=False, unknown=(), coverage={})
+        writer.add_state(msgspec.msgpack.encode(EVENT))
+        writer.add_gap(msgspec.msgpack.encode({"gap": GAP}))
+        writer.add_window(msgspec.msgpack.encode(WINDOW), 1_000, 1_050, 1)
+        writer.end()
         file = Path(self.mktemp())
-        _, messages = self.run_with(ScriptedDaemon(self, history=[HISTORY], state=[410, STATE]), "export", str(file))
+        _, messages = self.run_with(ScriptedDaemon(self, export=[answer.getvalue()]), "export", str(file))
         self.assertIn("missing, because the daemon no longer had", messages[1])
         with file.open("rb") as source:
             content = read_content(source)
@@ -670,8 +680,8 @@ class ErrorTests(VizctlCase):
         done = self.vizctl("--json", "simulate", *options, "--url", self.url)  # The URL tells the gRPC port.
         self.assertGreater(json.loads(done.stdout)["acked"], 0)
         self.assertIn("node-crash", self.vizctl("simulate", "--help").stdout)
-        self.assertIn("vizctl simulate: ", self.vizctl("simulate", "--nodes", "0", status=2).stderr)
-        process = self.start("simulate", "--grpc", target, "--no", "2")  # An abbreviation of --nodes.
+        self.assertIn("Invalid value for '--nodes'", self.vizctl("simulate", "--nodes", "0", status=2).stderr)
+        process = self.start("simulate", "--grpc", target, "--nodes", "2")
         self.daemon.wait_for_stats(lambda stats: stats["connected_publishers"] == 2)
         self.assertEqual(self.end(process)[0], 0)
 

@@ -269,21 +269,6 @@ class ApiTests(TestCase):
             error = self.error_of(port, lambda api: api.health())
             self.assertEqual((error.status, error.retryable, error.retry_after_s), (503, True, 5), body)
 
-    def test_an_older_daemon_without_incidents_is_reported(self) -> None:
-        body = b'{"error":{"code":"not_found","message":"there is no /api/incidents: see /, /health"}}'
-        port = serve_once(self, b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
-        older = self.error_of(port, lambda api: api.incidents())
-        self.assertEqual(
-            (str(older), older.status),
-            (f"http://127.0.0.1:{port}: this norikv-vizd is an older version without /api/incidents; update it", 404),
-        )
-
-    def test_an_older_daemon_without_availability_is_also_reported_for_csv(self) -> None:
-        body = b'{"error":{"code":"not_found","message":"there is no /api/availability: see /, /health"}}'
-        port = serve_once(self, b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
-        older = self.error_of(port, lambda api: api.availability_csv())
-        self.assertIn("an older version without /api/availability", str(older))
-
     def test_the_refusal_of_an_address_repeats_no_token_or_password(self) -> None:
         for wrong in (
             "http://127.0.0.1:1/#token=secret",

@@ -31,12 +31,6 @@ class IncidentTypesTests(SynchronousTestCase):
             # Unknown fields are left out, and missing ones are an error.
             self.assertEqual(msgspec.convert(sent, type_), sent)
 
-    def test_an_incident_of_an_older_daemon_has_no_impact(self) -> None:
-        fields = {name: value for name, value in self.fields[0].items() if name != "impact"}
-        received = message_from_json(msgspec.json.encode({"type": "incident", **fields}))
-        assert isinstance(received, IncidentUpdate)
-        self.assertIsNone(received.impact)
-
     def test_the_messages_have_the_same_fields(self) -> None:
         messages = [("incident", IncidentUpdate, fields) for fields in self.fields]
         of_present = {

@@ -56,8 +56,3 @@ class OutboxTests(TestCase):
             return done
 
         self.assertEqual(asyncio.run(scenario()), [False, True])
-
-    def test_the_old_form_of_process_welcome_also_sets_the_limit_in_flight(self) -> None:
-        self.outbox.begin_stream(0, 3)
-        self.outbox.add([EVENT] * 5)
-        self.assertEqual(self.outbox.sendable, 3)

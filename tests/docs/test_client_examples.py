@@ -19,7 +19,7 @@ from tests.support.certificates import Authority
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from vizd.client.subscriber import Subscriber
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 from vizd.incident_file.reader import check_incident
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
 
@@ -146,7 +146,7 @@ class Examples(SynchronousTestCase):
         self.publish(elected(shard=3, leader=10))
         newest_ms = self.answer_of("/api/stats")["newest_event_ms"]
         self.publish(elected(shard=4, leader=10))
-        lines = self.output_of("state_at.py", clock(newest_ms))
+        lines = self.output_of("state_at.py", time_text(newest_ms))
         self.assertIn("node-10: connected", lines)
         self.assertIn("shard 3: led, leader 10", lines)
         self.assertNotIn("shard 4", "".join(lines))
@@ -160,7 +160,7 @@ class Examples(SynchronousTestCase):
         self.publish(elected(shard=5, leader=10))
         batch = self.answer_of("/api/history?shards=5&types=raft")["batches"][-1]
         [event] = batch["events"]
-        lines = self.output_of("history.py", clock(batch["window_start"]), clock(batch["window_end"]))
+        lines = self.output_of("history.py", time_text(batch["window_start"]), time_text(batch["window_end"]))
         self.assertEqual(lines, [f"{event['ts']} 10 {event['event']}", "1 events"])
 
     def test_findings(self) -> None:

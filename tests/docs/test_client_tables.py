@@ -8,7 +8,7 @@ from typing import Any, get_args, get_type_hints
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS
-from vizd.client import api, follower, handshake, messages, newest_transitions, publisher, reconnect
+from vizd.client import api, follower, messages, newest_transitions, publisher, reconnect, websocket_connection
 from vizd.client.errors import from_refusal
 from vizd.client.stats import Counts, PublisherStats
 from vizd.client.stream import StreamTiming
@@ -128,8 +128,8 @@ class Tables(SynchronousTestCase):
                 f"{default_of(follower.Follower, 'timeout_s'):g} s",
                 f"up to {follower.FIRST_BACKOFF_S:g} s",
                 f"{follower.LONGEST_BACKOFF_S:g} s",
-                f"{handshake.MAX_WAITING_MESSAGES}",
-                f"{handshake.MAX_MESSAGE_BYTES >> 20} MiB",
+                f"{websocket_connection.MAX_WAITING_MESSAGES}",
+                f"{websocket_connection.MAX_MESSAGE_BYTES >> 20} MiB",
             ],
             [
                 f"{default_of(api.Api, 'timeout_s'):g} s",

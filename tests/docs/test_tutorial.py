@@ -22,7 +22,7 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
 from tests.support.processes.vizctl import run_in_terminal
 from tests.support.sim.daemon import Simulation
 from tests.support.web.served_log import serve_log
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 
 PAGE = (DOCS / "tutorial.md").read_text()
 INCIDENT_ID = r"node-suspected\.node-1\.\d+"
@@ -121,7 +121,7 @@ class Tutorial(SynchronousTestCase):
         self.assertIn(first["id"], listed)
 
         confirmed_ms = next(step["at_ms"] for step in first["steps"] if step["text"].startswith("Swim confirmed"))
-        state_after_death = re.sub(r"(?<=--at )\S+", clock(confirmed_ms + 2000), state)
+        state_after_death = re.sub(r"(?<=--at )\S+", time_text(confirmed_ms + 2000), state)
         verdicts = self.output_of(state_after_death)
         self.assertRegex(verdicts, r"node.1 +dead")
         self.assertRegex(verdicts, r"node.2 +up")

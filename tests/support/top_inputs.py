@@ -3,6 +3,7 @@
 from typing import Any
 
 from vizd.client.messages import FindingUpdate
+from vizd.diagnosis.verdicts.status import NodeStatus, ShardStatus, status_fields
 
 NOW_MS = 1_700_000_000_000
 
@@ -20,10 +21,11 @@ def cluster(*statuses: dict[str, Any], change: int = 1) -> dict[str, Any]:
 
 
 def node_is(node: int, state: str = "alive") -> dict[str, Any]:
-    """The status of a node from an older daemon."""
-    return {"node": node, "name": None, "state": state, "since_ms": NOW_MS}
+    """The status of a node that has no name."""
+    verdict = "up" if state == "alive" else state
+    return status_fields(NodeStatus(node, name=None, state=state, since_ms=NOW_MS, verdict=verdict))
 
 
 def shard_is(shard: int, leader: int | None, state: str = "led") -> dict[str, Any]:
-    """The status of a shard from an older daemon."""
-    return {"shard": shard, "state": state, "leader": leader, "last_leader": None, "reason": "elected", "term": 1}
+    """The status of a shard of which only the leader is known."""
+    return status_fields(ShardStatus(shard, state, reason="elected", since_ms=NOW_MS, leader=leader, term=1))

@@ -8,7 +8,6 @@ from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 from tests.support.watch.answers import events, wait_for_stream
 from tests.support.watch.server import VIEW, NodeServer
-from vizd import __version__
 from vizd.client import sender
 from vizd.ingest.publish_call import WATCHER_ACK_S
 from vizd.watch import hang_check
@@ -68,7 +67,3 @@ class RuleTests(SynchronousTestCase):
         hung_after_s = hang_check._HUNG_AFTER_CHECKS * hang_check._CHECK_S
         self.assertGreater(hung_after_s, 3 * WATCHER_ACK_S)
         self.assertLess(hung_after_s + 2 * hang_check._CHECK_S, 20)
-
-    def test_only_the_silence_of_a_daemon_that_repeats_its_acks_counts(self) -> None:
-        expected = {"": False, "0.1.0": False, "1.5.5": False, "1.5.6": True, "1.10.0": True, __version__: True}
-        self.assertEqual({version: hang_check._repeats_acks(version) for version in expected}, expected)

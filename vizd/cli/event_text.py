@@ -7,9 +7,9 @@ The ``kind`` in its ``data`` is a name, or a map with the name and the fields of
 from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any
 
-from vizd.cli.text import escape_unprintable
 from vizd.events.catalogue import KINDS, REASON_TEXTS, TYPES, TYPES_BY_NAME, EventClass
 from vizd.events.text_template import Part, parse_template
+from vizd.util.printable import escape_unprintable
 
 __all__ = [
     "TYPE_LABELS",

@@ -203,9 +203,6 @@ def _warn_about_partial_exclusion(output: Output, option: str, words: Sequence[s
 async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[int]) -> None:
     # Only the statuses of the shards are needed. Events of the type ``Shard`` are rare, so the answer is small.
     state = await api.state(types=("shard",), shards=shards)
-    # Older daemons do not list their shards.
-    if "shards" not in state:
-        return
     unknown = set(shards) - {status["shard"] for status in state["shards"]}
     if unknown:
         numbers = ", ".join(map(str, sorted(unknown)))

@@ -49,7 +49,7 @@ async def wait_for_restart(
     while True:
         await asyncio.sleep(RESTART_DELAY_S)
         try:
-            # On an earlier connection, a daemon before 1.5.3 can still answer from the log that it has replaced.
+            # The earlier connections have led to the old log, so each attempt opens its own.
             async with options.api() as api:
                 return await _find_restart(api, reached_ms)
         except DaemonError as error:

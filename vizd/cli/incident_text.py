@@ -46,7 +46,7 @@ def title_line(incident: Incident, now_ms: int) -> str:
     severity = incident["severity"].ljust(SEVERITY_WIDTH)
     text = join_sentences(incident["title"], incident["rest"])
     state = _state_text(incident, now_ms)
-    if incident.get("archived"):
+    if incident["archived"]:
         state += ", archived"
     return f"{severity}{time_text(incident['from_ms'])}  {text} [{state}, {incident['id']}]"
 
@@ -87,8 +87,7 @@ def _labelled_details(incident: Incident) -> Iterator[tuple[str, str]]:
     if incident["impact"]:
         for text in impact_texts(incident["impact"]):
             yield "impact", text
-    # Older daemons give no advice.
-    for advice in incident.get("advice", ()):
+    for advice in incident["advice"]:
         yield "to do", advice["text"]
         if "command" in advice:
             yield "", _PROMPT + advice["command"]
@@ -110,7 +109,7 @@ def impact_texts(impact: Impact) -> Iterator[str]:
     from vizd.diagnosis.incidents.incident import Impact as StoredImpact
     from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 
-    # An older daemon sends fewer fields, and a newer one perhaps more.
+    # A newer daemon may send more fields.
     known: dict[str, Any] = {name: value for name, value in impact.items() if name in Impact.__annotations__}
     yield from impact_sentences(StoredImpact(**known), two_units_text)
     if impact["may_have_lost_data"]:

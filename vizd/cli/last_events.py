@@ -39,7 +39,7 @@ LAST_TYPE = _EventCountType(1, MAX_LAST)
 async def newest_items(items: AsyncGenerator[HistoryItem, None], count: int) -> AsyncGenerator[HistoryItem, None]:
     """Yield the last items of a history, with at most ``count`` events. The totals count only these.
 
-    The daemon sends whole windows, and a daemon before 1.4 sends the whole range.
+    The daemon sends whole windows, so its answer can have more.
     """
     kept = deque[HistoryItem]()
     kept_events = 0

@@ -99,9 +99,9 @@ async def read_node_names(api: Api) -> dict[int, str]:
 
 
 async def read_labels(api: Api) -> dict[int, str]:
-    """Return the label of each node, by its number. An older daemon has no labels, so each is an empty string."""
+    """Return the label of each node, by its number."""
     state = await read_state_without_events(api)
-    return {status["node"]: status.get("label", "") for status in state.get("nodes", ())}
+    return {status["node"]: status["label"] for status in state["nodes"]}
 
 
 def distinct_labels(names: Mapping[int, str], labels: Mapping[int, str]) -> dict[int, str]:

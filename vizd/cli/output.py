@@ -18,11 +18,12 @@ from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text_with_rep
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH, is_shell_command
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
 from vizd.cli.table_text import list_lines, next_steps, wrapped_rows
-from vizd.cli.text import escape_unprintable, wrap
+from vizd.cli.text import wrap
 from vizd.cli.times import TIME_OF_DAY, DaemonClock, with_span
 from vizd.client.messages import Disconnected
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import EventClass
+from vizd.util.printable import escape_unprintable
 
 __all__ = ["Output", "is_real_terminal", "new_console", "print_start_of_csv"]
 
@@ -207,8 +208,7 @@ class Output:
         A ``from_ms`` of ``None`` or 0 asks for the whole log. Then only an empty result needs the warning: it would
         suggest that no such event has occurred, although the log may have deleted one.
         """
-        # An older daemon does not say where its log begins.
-        log_from_ms = totals.get("log_from_ms", 0)
+        log_from_ms = totals["log_from_ms"]
         start_matters = bool(from_ms) or totals["total_events"] == 0
         if "outside" in totals:
             self.warn_if_outside_history(totals)

@@ -10,8 +10,8 @@ from typing import Any, NoReturn, TypeVar, cast
 
 import click
 
-from vizd.cli.text import escape_unprintable
 from vizd.client.errors import DaemonError
+from vizd.util.printable import escape_unprintable
 
 __all__ = ["INTERRUPTED", "PIPE_CLOSED", "STDOUT_FD", "exit_with_error", "run_to_end"]
 

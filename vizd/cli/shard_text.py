@@ -1,7 +1,7 @@
 """Shards as text: the verdict about one shard, and the table of all. The code is pure.
 
 A *status* is an item of ``/api/cluster``. An item of ``/api/shards`` is a status with measurements added. Either can be
-a *row* of the table. Older daemons do not judge writes: their statuses say only whether a shard has a leader.
+a *row* of the table.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -13,8 +13,8 @@ from rich.text import Text
 
 from vizd.cli.event_text import NameOf
 from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, table_lines
-from vizd.cli.text import escape_unprintable
 from vizd.client.incidents import Incident
+from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import two_units_text
 
 __all__ = [
@@ -38,34 +38,28 @@ WRITES_TEXTS = {
 
 _DROPPED_FIRST = ("elections", "replicas", "heat", "load", "leader", "stalls", "fsync")
 """The columns that a narrow table loses, in this order."""
-_WRITES_CELLS: dict[str | None, str] = {"no": "none", "at-risk": "at risk", "failing": "at risk"}
+_WRITES_CELLS = {"no": "none", "at-risk": "at risk", "failing": "at risk"}
 """The shorter words that the table has in place of ``WRITES_TEXTS``."""
 _UNUSED_REASONS = ("not-open", "partly-open", "left")
 """With these values of ``writes_reason``, a shard is not in use, which is no problem. For example, NoriKV opens a shard
 only at its first request."""
-_WRITES_BY_STATE = {"none": "no", "led": "yes"}
-"""For an older daemon: whether a shard counts as taking writes, by the ``state`` of its leadership."""
-_CELLS_BY_STATE = {"none": "no leader", "unknown": "leader not known"}
-"""For an older daemon: the cell in the column ``writes``, by the same ``state``."""
 
 Row = Mapping[str, Any]
 """An item of ``/api/shards``, or the status of a shard."""
 
 
-def writes_of(status: Row) -> str | None:
-    """Return whether a shard takes writes: ``yes`` or a key of ``WRITES_TEXTS``; ``None`` with an older daemon."""
-    if not status.get("at_risk"):
-        return status.get("writes")
+def writes_of(status: Row) -> str:
+    """Return whether a shard takes writes: ``yes`` or a key of ``WRITES_TEXTS``."""
+    if not status["at_risk"]:
+        return str(status["writes"])
     # The reason ``failing`` gets milder words: nodes have counted failed writes, but other writes may succeed.
-    if status.get("writes_reason") == "failing":
+    if status["writes_reason"] == "failing":
         return "failing"
     return "at-risk"
 
 
 def shard_text(status: Row, name_of: NameOf) -> str:
     """Return why a shard takes no writes, or may not take them; an empty string if it takes writes."""
-    if "writes" not in status:
-        return _leadership_text(status, name_of)
     writes = writes_of(status)
     if writes not in WRITES_TEXTS:
         return ""
@@ -73,17 +67,6 @@ def shard_text(status: Row, name_of: NameOf) -> str:
     if status["leader"] is not None:
         text += f", led by {name_of(status['leader'])}"
     return f"{text}: {escape_unprintable(status['writes_detail'])}"
-
-
-def _leadership_text(status: Row, name_of: NameOf) -> str:
-    """Return the ``shard_text`` for the status of an older daemon."""
-    if status["state"] == "led":
-        return ""
-    problem = "no leader" if status["state"] == "none" else "leader not known"
-    text = f"{problem}: {escape_unprintable(status['reason'])}"
-    if status["last_leader"] is not None:
-        text += f", last led by {name_of(status['last_leader'])}"
-    return text
 
 
 def shard_problems(incidents: Iterable[Incident]) -> dict[int, str]:
@@ -170,7 +153,7 @@ class ShardTable:
                 return name_order(self._label(row["leader"]))
             case "replicas":
                 # The fewer replicas are up, the worse. Among equals, the shard that should have more is worse.
-                return self._up_count(row), -len(row.get("replicas", ()))
+                return self._up_count(row), -len(row["replicas"])
             case "fsync":
                 return _highest_first(row.get("fsync_p99_ms"))
             case "load" if row.get("writes_per_s") is not None:
@@ -179,12 +162,12 @@ class ShardTable:
                 return _highest_first(row.get(column))
 
     def _condition(self, row: Row) -> _Condition:
-        writes = writes_of(row) or _WRITES_BY_STATE.get(row["state"])
+        writes = writes_of(row)
         if writes == "no":
             return _Condition.NO_WRITES
         if writes in ("at-risk", "failing"):
             return _Condition.AT_RISK
-        if row.get("writes_reason") in _UNUSED_REASONS:
+        if row["writes_reason"] in _UNUSED_REASONS:
             return _Condition.UNUSED
         if row["shard"] in self._problems:
             return _Condition.HAS_PROBLEM
@@ -226,8 +209,6 @@ class ShardTable:
         }
 
     def _writes_cell(self, row: Row) -> str:
-        if "writes" not in row:
-            return _CELLS_BY_STATE.get(row["state"], UNKNOWN)
         # A shard that takes writes can still have a problem, such as two leaders.
         if row["writes"] == "yes":
             return self._problems.get(row["shard"], "yes")
@@ -254,7 +235,7 @@ class ShardTable:
     def _stalls_cell(self, row: Row) -> str:
         count = count_text(row.get("stalls"))
         # The replicas of a status are only numbers, without measurements.
-        measured_replicas = [replica for replica in row.get("replicas", ()) if isinstance(replica, dict)]
+        measured_replicas = [replica for replica in row["replicas"] if isinstance(replica, dict)]
         stalled_nodes = [replica["node"] for replica in measured_replicas if replica["stalls"]]
         if not stalled_nodes:
             return count
@@ -298,7 +279,7 @@ def _highest_first(value: float | None) -> tuple[bool, float]:
 
 
 def _replica_nodes(row: Row) -> list[int]:
-    return [_node_of(replica) for replica in row.get("replicas", ())]
+    return [_node_of(replica) for replica in row["replicas"]]
 
 
 def _node_of(replica: int | Mapping[str, Any]) -> int:

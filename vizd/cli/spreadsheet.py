@@ -11,10 +11,11 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from vizd.cli.event_text import NameOf, event_text, fields_of, kind_of, with_known_nodes
-from vizd.cli.text import escape_unprintable, without_isolates
+from vizd.cli.text import without_isolates
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import KINDS
+from vizd.util.printable import escape_unprintable
 
 __all__ = ["EVENT_COLUMNS", "INCIDENT_COLUMNS", "csv_line", "event_row", "gap_row", "incident_row"]
 
@@ -95,10 +96,8 @@ def incident_row(incident: Incident) -> dict[str, Any]:
         row["shards_without_writes"] = impact["shards"]
         row["no_writes_s"] = impact["no_writes_ms"] / 1_000
         row["may_have_lost_data"] = impact["may_have_lost_data"]
-        # Older daemons do not report the shards at risk.
-        if "unknown_shards" in impact:
-            row["shards_at_risk"] = impact["unknown_shards"]
-            row["at_risk_s"] = impact["unknown_ms"] / 1_000
+        row["shards_at_risk"] = impact["unknown_shards"]
+        row["at_risk_s"] = impact["unknown_ms"] / 1_000
     return row
 
 

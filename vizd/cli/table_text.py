@@ -8,7 +8,7 @@ from itertools import zip_longest
 
 from rich.cells import cell_len, chop_cells
 
-from vizd.cli.text import escape_unprintable
+from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import two_units_text
 
 __all__ = [
@@ -36,7 +36,7 @@ _HEADINGS = {"fsync": "fsync p99"}
 """The headings that differ from the names of their columns."""
 _LEFT_ALIGNED = ("node", "state", "writes", "leader", "replicas")
 """The columns with words, in both tables. The others have numbers, and are aligned to the right."""
-_STATE_WORDS = {"not-reporting": "no data", "alive": "up", "connected": "up", "disconnected": "no data", "": UNKNOWN}
+_STATE_WORDS = {"not-reporting": "no data", "connected": "up", "disconnected": "no data", "": UNKNOWN}
 """The words that the page shows for some verdicts and states of nodes. Any other is shown as it is."""
 _MAX_EXACT_MS = 10_000
 """From this duration on, a cell has seconds instead of milliseconds."""
@@ -77,7 +77,7 @@ def rate_text(per_s: float | None) -> str:
 def state_word(state: str) -> str:
     """Return the word that a table shows for a node, such as ``up``.
 
-    :param state: the daemon's verdict about the node. An older daemon gives no verdict, so it is the node's state.
+    :param state: the daemon's verdict about the node.
     """
     return _STATE_WORDS.get(state, state)
 

@@ -5,28 +5,14 @@ from typing import Literal
 
 from rich.cells import cell_len
 
-__all__ = ["escape_unprintable", "file_name_text", "join_sentences", "quantity_text", "without_isolates", "wrap"]
+from vizd.util.printable import escape_unprintable
+
+__all__ = ["file_name_text", "join_sentences", "quantity_text", "without_isolates", "wrap"]
 
 _NARROW_INDENT = 2
 """Replaces an indent that would take more than half of a line."""
 _WORD = re.compile(r" *[^ ]+")
 """A word with the spaces before it."""
-
-
-def escape_unprintable(text: str) -> str:
-    """Return ``text`` with unprintable characters escaped.
-
-    Any publisher can choose the name of its node, and control characters in a name would be executed by the terminal.
-    """
-    if text.isprintable():
-        return text
-    return "".join(map(_escape_character, text))
-
-
-def _escape_character(character: str) -> str:
-    if character.isprintable():
-        return character
-    return character.encode("unicode_escape").decode()
 
 
 def without_isolates(text: str) -> str:

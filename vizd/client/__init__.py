@@ -14,15 +14,12 @@ Publishing over gRPC
     ``buffer`` and the ``newest_transitions``. On a ``thread``, its ``sender`` opens one ``stream`` after the other,
     which sends them at the times of the ``window_clock``. ``received_status`` tells why a stream has ended,
     ``reconnect`` waits between two streams, and ``stats`` has the counters. ``disk_probe`` reports on the disk.
-    ``life_cycle`` has the states of a publisher, from ``start`` to each kind of end.
+    ``life_cycle`` has the states of a publisher, from ``start`` to each kind of end. ``simulated`` creates the
+    publishers of the simulator and of a replay.
 
 Single calls over gRPC
     ``operator_requests`` and ``connected_nodes`` serve ``vizctl`` and the simulator, by means of ``grpc_calls``.
 
 Shared by several of these
     ``address``, ``credentials``, ``errors``, ``tls_advice``, ``backoff`` and ``timestamps``.
-
-Old names
-    ``filter_lists``, ``handshake``, ``moments``, ``tls_errors`` and ``trouble`` have no code of their own. They keep
-    programs for version 0.1.0 working.
 """

@@ -10,15 +10,13 @@ A request that fails raises ``DaemonError``, with a text of one line for the use
 
 from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
-from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, cast
 from urllib.parse import quote
 
 from vizd.client.address import Address, Token
-from vizd.client.errors import DaemonError
-from vizd.client.http_client import HttpClient, Parameters, decode_map, incomplete_error
+from vizd.client.http_client import HttpClient, Parameters, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
 
@@ -30,8 +28,6 @@ MAX_LINE_BYTES = 64 * 1024 * 1024
 """The maximum size of a line of a history. A line has one window, and the daemon's windows have at most 1 MiB."""
 _MAX_SPANS = 10_000
 """The highest ``limit`` that ``/api/storage`` accepts."""
-_OLDER_INCIDENT_DEFAULTS = {"impact": None, "archived": False}
-"""The fields of an incident that older daemons do not send."""
 
 
 class Api:
@@ -120,7 +116,7 @@ class Api:
 
         :param at_ms: the time of the answer; ``None``: now.
         """
-        return await self._get_newer_map("/api/shards", {"at": at_ms, **_filter_parameters(shards=shards)})
+        return await self._http.get_map("/api/shards", {"at": at_ms, **_filter_parameters(shards=shards)})
 
     async def insight(self) -> dict[str, Any]:
         """Return ``/api/insight``: the findings."""
@@ -144,36 +140,21 @@ class Api:
         parameters: dict[str, str | int | None] = {"from": from_ms, "to": to_ms, "at": at_ms}
         if only_open:
             parameters["open"] = "true"
-        answer = await self._get_newer_map("/api/incidents", parameters)
-        for incident in answer.get("incidents", ()):
-            for name, default in _OLDER_INCIDENT_DEFAULTS.items():
-                incident.setdefault(name, default)
+        answer = await self._http.get_map("/api/incidents", parameters)
         # Here and below, answers are not validated, so that the additional fields of a newer daemon are kept.
         return cast(Incidents, answer)
 
-    async def incident_file(self, incident_id: str) -> AsyncGenerator[bytes, None]:
+    def incident_file(self, incident_id: str) -> AsyncGenerator[bytes, None]:
         """Yield the incident file of one incident in pieces, as they arrive. ``vizctl replay`` can read it.
 
         A caller that may stop early has to close the generator, for example with ``contextlib.aclosing``.
 
         :param incident_id: the ``id`` of the incident.
         """
-        path = f"{_incident_path(incident_id)}/file"
-        try:
-            async with aclosing(self._http.get_pieces(path, {})) as pieces:
-                async for piece in pieces:
-                    yield piece
-        except DaemonError as refusal:
-            if refusal.status == HTTPStatus.NOT_FOUND:
-                # If the daemon is too old to have any incidents, this raises an error that says so.
-                await self.incidents(only_open=True)
-            raise
+        return self._http.get_pieces(f"{_incident_path(incident_id)}/file", {})
 
     def export_file(self, *, from_ms: int | None = None, to_ms: int | None = None) -> AsyncGenerator[bytes, None]:
-        """Yield the incident file of a time range in pieces, as ``incident_file`` does.
-
-        :raises DaemonError: with the status 404, if the daemon is too old to export.
-        """
+        """Yield the incident file of a time range in pieces, as ``incident_file`` does."""
         return self._http.get_pieces("/api/export", {"from": from_ms, "to": to_ms})
 
     async def incident_report(self, incident_id: str) -> str:
@@ -181,21 +162,16 @@ class Api:
 
         :param incident_id: the ``id`` of the incident.
         """
-        try:
-            body = await self._http.get_body(f"{_incident_path(incident_id)}/report", {})
-        except DaemonError as error:
-            if _shows_lack_of_reports(error):
-                raise self._older_daemon_error("reports", error) from None
-            raise
+        body = await self._http.get_body(f"{_incident_path(incident_id)}/report", {})
         return body.decode(errors="replace")
 
     async def availability(self, *, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, Any]:
         """Return ``/api/availability``: for how long all shards took writes, in total and on each day of UTC."""
-        return await self._get_newer_map("/api/availability", {"from": from_ms, "to": to_ms})
+        return await self._http.get_map("/api/availability", {"from": from_ms, "to": to_ms})
 
     async def availability_csv(self, *, from_ms: int | None = None, to_ms: int | None = None) -> str:
         """Return the days of ``availability`` as CSV."""
-        body = await self._get_newer_body("/api/availability", {"from": from_ms, "to": to_ms, "format": "csv"})
+        body = await self._http.get_body("/api/availability", {"from": from_ms, "to": to_ms, "format": "csv"})
         return body.decode(errors="replace")
 
     async def reachability(self, *, at_ms: int | None = None) -> Reachability:
@@ -203,12 +179,12 @@ class Api:
 
         :param at_ms: the time of the answer; ``None``: now.
         """
-        answer = await self._get_newer_map("/api/reachability", {"at": at_ms})
+        answer = await self._http.get_map("/api/reachability", {"at": at_ms})
         return cast(Reachability, answer)
 
     async def copies(self) -> list[ShardCopies]:
         """Return the items of ``/api/copies``: which nodes have a replica of each shard."""
-        answer = await self._get_newer_map("/api/copies", {})
+        answer = await self._http.get_map("/api/copies", {})
         return cast(list[ShardCopies], answer["copies"])
 
     async def timeline(
@@ -245,7 +221,7 @@ class Api:
         :param limit: whole windows with at most this number of events, but at least one window. ``next_from`` then
             tells where to go on; with ``last``, ``next_to`` does.
         :param last: only the newest windows that together have this number of events. The totals then have ``next_to``:
-            the ``to_ms`` for older events, or ``None``. A daemon before 1.4 ignores this, and sends the whole range.
+            the ``to_ms`` for older events, or ``None``.
         """
         path = "/api/history"
         filter_parameters = _filter_parameters(nodes, types, shards)
@@ -258,26 +234,6 @@ class Api:
         if not is_complete:
             raise incomplete_error(self._http.url(path))
 
-    # Paths that older daemons do not have.
-
-    async def _get_newer_map(self, path: str, parameters: Parameters) -> dict[str, Any]:
-        body = await self._get_newer_body(path, parameters)
-        return decode_map(self._http.url(path), body)
-
-    async def _get_newer_body(self, path: str, parameters: Parameters) -> bytes:
-        """Return the body of an answer. If the daemon is too old to have this path, the error says so."""
-        try:
-            return await self._http.get_body(path, parameters)
-        except DaemonError as error:
-            # Without an error code, the 404 is from another server, and an update would not help.
-            if error.status == HTTPStatus.NOT_FOUND and error.code is not None:
-                raise self._older_daemon_error(path, error) from None
-            raise
-
-    def _older_daemon_error(self, missing: str, refusal: DaemonError) -> DaemonError:
-        text = f"{self.address.url}: this norikv-vizd is an older version without {missing}; update it"
-        return DaemonError(text, status=refusal.status, code=refusal.code)
-
 
 async def request_compactions(api: Api, from_ms: int) -> dict[str, Any]:
     """Return ``/api/storage`` with the compactions since a time. Unlike the methods of ``Api``, this is not public."""
@@ -286,14 +242,6 @@ async def request_compactions(api: Api, from_ms: int) -> dict[str, Any]:
 
 def _incident_path(incident_id: str) -> str:
     return "/api/incidents/" + quote(incident_id, safe="")
-
-
-def _shows_lack_of_reports(error: DaemonError) -> bool:
-    """Return whether a report was refused because the daemon has no such endpoint, and not for an unknown incident."""
-    # Both are a 404. But only for an unknown path does the daemon list its paths, such as /api/stats.
-    lists_paths = error.status == HTTPStatus.NOT_FOUND and "/api/stats" in str(error)
-    # If the list has the path of reports, the daemon is new enough, and the id has made the path invalid.
-    return lists_paths and "{id}/report" not in str(error)
 
 
 def _filter_parameters(

@@ -22,8 +22,8 @@ from vizd.client.grpc_calls import (
     open_async_channel,
     status_text,
 )
-from vizd.client.operator_requests import request_forget
 from vizd.client.tls_advice import TlsAdvice, TlsTerms
+from vizd.util.printable import escape_unprintable
 from vizd.wire.vizd_pb2 import (
     DescribeNodeRequest,
     DescribeNodeResponse,
@@ -31,16 +31,14 @@ from vizd.wire.vizd_pb2 import (
     ListConnectedNodesResponse,
 )
 
-__all__ = ["FORCE_ADVICE", "ListingNotOffered", "conflict_message", "request_connected_nodes", "request_node"]
+__all__ = ["ListingNotOffered", "conflict_message", "request_connected_nodes", "request_node"]
 
 LIST_METHOD = f"{SERVICE}/ListConnectedNodes"
 DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
-FORCE_ADVICE = ": use another daemon, or --force"
-"""The end of a ``conflict_message`` for a tool that refuses to publish. Version 0.1.0 has made it the default."""
 MAX_NAMES = 5
 """An error message names this many nodes, and counts the others."""
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
-"""The statuses with which an older daemon, or a proxy that passes on only ``Publish``, refuses ``LIST_METHOD``."""
+"""The statuses with which a proxy that passes on only ``Publish`` refuses ``LIST_METHOD``."""
 
 
 class ListingNotOffered(Exception):
@@ -61,7 +59,7 @@ def request_connected_nodes(
     :param credentials: those for TLS; ``None``: no TLS.
     :param is_cancelled: is called during the wait for the answer. If it returns true, the wait ends.
     :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
-    :raises ListingNotOffered: the daemon, or a proxy in front of it, does not offer this method.
+    :raises ListingNotOffered: a proxy in front of the daemon does not offer this method.
     :raises DaemonError: the call has failed in any other way, the token file cannot be read, or the wait was cancelled.
     """
     try:
@@ -76,7 +74,10 @@ def request_connected_nodes(
         )
     except grpc.RpcError as error:
         if error.code() in _NOT_OFFERED:
-            warning = f"the daemon at {target} does not list its nodes, so a connected one may be replaced"
+            warning = (
+                f"{target} does not list the daemon's nodes, so it is not known whether one with the same number is"
+                f" connected: let the proxy pass on {LIST_METHOD}"
+            )
             raise ListingNotOffered(warning) from None
         advice = TlsAdvice(tls_terms, credentials)
         raise DaemonError(advice.add_to(status_text(error))) from None
@@ -110,35 +111,19 @@ async def request_node(
             raise DaemonError(status_text(error)) from None
 
 
-def conflict_message(
-    target: str, connected: Mapping[int, str], nodes: Collection[int], advice: str = FORCE_ADVICE
-) -> str | None:
+def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int]) -> str | None:
     """Return an error message if one of ``nodes`` is connected; otherwise ``None``.
 
     :param connected: the result of ``request_connected_nodes`` for ``target``.
     :param nodes: the numbers under which a tool wants to publish.
-    :param advice: is appended to the message as it is, so it starts with its own punctuation.
     """
-    conflicts = [f"{_printable(connected[node])} ({node})" for node in sorted(nodes) if node in connected]
+    conflicts = [f"{escape_unprintable(connected[node])} ({node})" for node in sorted(nodes) if node in connected]
     if not conflicts:
         return None
     names = ", ".join(conflicts[:MAX_NAMES])
     if len(conflicts) > MAX_NAMES:
         names += f" and {len(conflicts) - MAX_NAMES} more"
     return (
-        f"connected to {target}: {names}. Publishing as a connected node disconnects it until it is restarted{advice}"
+        f"connected to {target}: {names}. Publishing as a connected node disconnects it until it is restarted:"
+        " use another daemon, or --force"
     )
-
-
-def _printable(name: str) -> str:
-    """Return a name with the escapes of ``repr``, but without its quotes, so that it cannot control the terminal."""
-    if name.isprintable():
-        return name
-    quoted = repr(name)
-    return quoted[1:-1]
-
-
-# The names of version 0.1.0, which also had ``request_forget`` in this module.
-METHOD = LIST_METHOD
-NotListed = ListingNotOffered
-__all__ += ["NotListed", "request_forget"]

@@ -76,26 +76,13 @@ class DaemonError(Exception):
         code: str | None = None,
         retryable: bool = False,
         retry_after_s: float = 0.0,
-        may_pass: bool = False,
     ) -> None:
-        """
-        :param text: one line for the user.
-        :param may_pass: the name of ``retryable`` in version 0.1.0.
-        """
+        """:param text: one line for the user."""
         super().__init__(text)
         self.status = status
         self.code = code
-        self.retryable = retryable or may_pass
-        self.retry_after_s = retry_after_s
-
-    @property
-    def may_pass(self) -> bool:
-        """The name of ``retryable`` in version 0.1.0."""
-        return self.retryable
-
-    @may_pass.setter
-    def may_pass(self, retryable: bool) -> None:
         self.retryable = retryable
+        self.retry_after_s = retry_after_s
 
 
 def from_refusal(

@@ -290,14 +290,3 @@ class Follower(ABC):
         except ConnectionEnded:
             return False
         return True
-
-    # The name of version 0.1.0.
-
-    @property
-    def course(self) -> SubscriptionState:
-        """The old name of ``subscription``."""
-        return self.subscription
-
-    @course.setter
-    def course(self, subscription: SubscriptionState) -> None:
-        self.subscription = subscription

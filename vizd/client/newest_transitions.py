@@ -55,9 +55,6 @@ class NewestTransitions:
             stalest_key = next(iter(self._events))
             del self._events[stalest_key]
 
-    # The name of version 0.1.0.
-    note = add
-
 
 def _key_of(framed_event: bytes) -> _Key | None:
     """Return the key of a transition; ``None`` for any other event, and for bytes that are no event."""

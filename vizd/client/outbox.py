@@ -11,14 +11,12 @@ from collections.abc import Callable, Iterable
 from vizd.client.buffer import Batch, SendBuffer
 from vizd.client.encode import EMPTY_EVENT, ENVELOPE_BYTES
 from vizd.client.fork_lock import FORK_LOCK
-from vizd.client.newest_transitions import MAX_EVENT_BYTES, MAX_KEYS, NewestTransitions
+from vizd.client.newest_transitions import NewestTransitions
 from vizd.client.stats import Counts
 from vizd.events.catalogue import EventClass
 from vizd.wire.vizd_pb2 import Welcome
 
 __all__ = ["DEFAULT_MAX_MESSAGE_BYTES", "FULL_BATCH_EVENTS", "Outbox"]
-# Version 0.1.0 had these names in this module.
-__all__ += ["MAX_EVENT_BYTES", "MAX_KEYS", "NewestTransitions"]
 
 DEFAULT_MAX_MESSAGE_BYTES = 1024 * 1024
 """The limit until a ``Welcome`` sets another one."""
@@ -167,9 +165,3 @@ class Outbox:
                 if condition():
                     return
             await self._progress.wait()
-
-    # The name of version 0.1.0.
-
-    def begin_stream(self, stored_through: int, max_in_flight: int) -> None:
-        """The old form of ``process_welcome``."""
-        self.process_welcome(Welcome(stored_through=stored_through, max_in_flight=max_in_flight))

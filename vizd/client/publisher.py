@@ -38,8 +38,6 @@ from vizd.events.catalogue import EventClass
 from vizd.wire.vizd_pb2 import Hello, VizEvent
 
 __all__ = ["Publisher", "PublisherStats"]
-# Version 0.1.0 had this name in this module.
-__all__ += ["Reconnect"]
 
 MAX_BUFFERED_EVENTS = 100_000
 """Enough for ten seconds of a very busy node, which is longer than a daemon takes to restart."""

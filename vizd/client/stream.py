@@ -24,8 +24,6 @@ from vizd.events.watchers import is_stand_in
 from vizd.wire.vizd_pb2 import Ack, Hello, NodeEnded, PublishRequest, PublishResponse, Welcome
 
 __all__ = ["PublishStream", "StreamEnded", "StreamTiming", "at_once"]
-# Version 0.1.0 had this name in this module.
-__all__ += ["WindowClock"]
 
 PUBLISH_METHOD = f"{SERVICE}/Publish"
 
@@ -84,7 +82,6 @@ def _ended_by_daemon() -> StreamEnded:
 class PublishStream:
     """One call of ``Publish``.
 
-    :ivar daemon_version: that of the ``Welcome``; empty before it.
     :ivar ack_count: the number of acks that were received.
     """
 
@@ -106,7 +103,6 @@ class PublishStream:
         :param cleared: is awaited before each batch, and before each heartbeat of an idle stream. It can keep the
             stream silent.
         """
-        self.daemon_version = ""
         self.ack_count = 0
         self._outbox = outbox
         self._timing = timing
@@ -212,7 +208,6 @@ class PublishStream:
         return response.welcome, loop.time() - sent_s
 
     def _process_welcome(self, welcome: Welcome, round_trip_s: float) -> None:
-        self.daemon_version = welcome.daemon_version
         try:
             self._outbox.process_welcome(welcome)
         except ValueError as error:

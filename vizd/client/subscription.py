@@ -179,12 +179,6 @@ class SubscriptionState:
         self.is_paused = False
         return encode_message("resume", catch_up=catch_up)
 
-    # The names of version 0.1.0.
-    heard = receive
-    filtered = set_filter
-    paused = pause
-    resumed = resume
-
 
 def _has_valid_filter(subscription: Subscription) -> bool:
     """Return whether a daemon of this version accepts the filter."""
@@ -221,9 +215,3 @@ def encode_message(kind: str, **fields: Any) -> bytes:
     """Return a message to the daemon in MessagePack, without the fields that are ``None``."""
     given_fields = {name: value for name, value in fields.items() if value is not None}
     return msgspec.msgpack.encode({"type": kind, **given_fields})
-
-
-# The names of version 0.1.0.
-Course = SubscriptionState
-said = encode_message
-__all__ += ["Course"]

@@ -21,8 +21,3 @@ def time_text(ms: int | None) -> str:
     seconds, milliseconds = divmod(ms, 1_000)
     moment = datetime.fromtimestamp(seconds, UTC)
     return f"{moment:%Y-%m-%dT%H:%M:%S}.{milliseconds:03d}Z"
-
-
-# The name of version 0.1.0.
-clock = time_text
-__all__ += ["clock"]

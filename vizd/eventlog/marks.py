@@ -189,7 +189,7 @@ class PublisherMark(msgspec.Struct, frozen=True):
 def simulation_end_mark(node: int) -> PublisherMark:
     """Return a mark for the request to forget a simulation. The request is a window with one for each member.
 
-    Versions up to 1.5.4 take the mark for an operator's request, so they forget the node, too.
+    It has the form of an operator's request to forget the node, and differs from that in its incarnation.
     """
     placeholder = PublisherId(node, name="", incarnation=SIMULATION_END)
     return PublisherMark(placeholder, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN)

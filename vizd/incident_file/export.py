@@ -6,13 +6,11 @@ and not a file.
 
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from http import HTTPStatus
 
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import ChunkFinder, Writable
 from vizd.incident_file.content import ContentCounter, Exported, Progress
-from vizd.legacy.export import export_events
 
 __all__ = ["download", "export"]
 
@@ -38,13 +36,7 @@ async def export(
     :raises DaemonError: a request failed, the daemon has no events of this time span, or the file is not complete.
     :raises OSError: the file cannot be written.
     """
-    try:
-        return await _receive(api, api.export_file(from_ms=from_ms, to_ms=to_ms), file, progress)
-    except DaemonError as error:
-        if error.status != HTTPStatus.NOT_FOUND:
-            raise
-    # The daemon is too old to make the file itself.
-    return await export_events(api, file, from_ms=from_ms, to_ms=to_ms, progress=progress)
+    return await _receive(api, api.export_file(from_ms=from_ms, to_ms=to_ms), file, progress)
 
 
 async def download(api: Api, incident_id: str, file: Writable, progress: Progress = _show_no_progress) -> Exported:

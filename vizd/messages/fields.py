@@ -1,15 +1,14 @@
 """How the fields of a message are declared, and how they are read from an object of the daemon.
 
 A message is a ``msgspec.Struct``. An object inside it is a ``TypedDict``, or another struct. The type of a field is
-what a client accepts, also from older and newer daemons. ``Annotated`` adds notes on what this daemon sends, which a
+what a client accepts, also from a newer daemon. ``Annotated`` adds notes on what this daemon sends, which a
 client does not check:
 
 - a string: the description of the field
 - a ``Format``: a kind of value that has a schema of its own, such as a time
 - a tuple: the possible values
 - a type: the type that this daemon sends, if it is narrower. It has to be the first note
-- ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``
-- ``ALWAYS``: this daemon always sends the field. It is ``NotRequired`` only because older ones do not.
+- ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``.
 """
 
 from collections.abc import Callable, Mapping
@@ -22,7 +21,6 @@ from typing import Annotated, Any, NotRequired, Union, get_args, get_origin, get
 import msgspec
 
 __all__ = [
-    "ALWAYS",
     "IF_SET",
     "U32",
     "FieldType",
@@ -56,8 +54,6 @@ class Format(Enum):
 
 IF_SET = object()
 """A note on a field that the daemon leaves out if it is empty, false or ``None``."""
-ALWAYS = object()
-"""A note on a ``NotRequired`` field that this daemon always sends."""
 U32 = Annotated[int, Format.U32]
 Ms = Annotated[int, Format.MS]
 """Milliseconds since the Unix epoch."""
@@ -93,8 +89,7 @@ def field_type(hint: Any) -> FieldType:
     arguments = get_args(hint)
     if origin is NotRequired:
         [inner_hint] = arguments
-        is_always_sent = ALWAYS in get_args(inner_hint)
-        return replace(field_type(inner_hint), is_optional=not is_always_sent)
+        return replace(field_type(inner_hint), is_optional=True)
     if origin in (Union, UnionType):
         # The messages have no other unions than ``X | None``.
         [inner_hint] = [argument for argument in arguments if argument is not NoneType]
@@ -124,9 +119,6 @@ def _with_note(field: FieldType, note: Any) -> FieldType:
     # The daemon leaves the field out instead of sending ``null``.
     if note is IF_SET:
         return replace(field, is_optional=True, is_nullable=False)
-    # This note only cancels the ``NotRequired`` around it, which ``field_type`` handles.
-    if note is ALWAYS:
-        return field
     # Any other note is a narrower type. It replaces all that was declared before it.
     return field_type(note)
 

@@ -11,7 +11,7 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
-from vizd.messages.fields import ALWAYS, IF_SET, U32, Format, Ms, PositionText
+from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
 
 __all__ = [
     "Advice",
@@ -92,34 +92,23 @@ class Impact(TypedDict):
     shards: Annotated[int, "the number of shards that are known to have taken no writes"]
     no_writes_ms: Annotated[int, "for how long at least one of them took none"]
     may_have_lost_data: Annotated[bool, "whether acknowledged writes may be lost"]
-    unknown_shards: NotRequired[
-        Annotated[int, ALWAYS, "the number of further shards that were at risk: they probably took no writes"]
+    unknown_shards: Annotated[int, "the number of further shards that were at risk: they probably took no writes"]
+    unknown_ms: Annotated[int, "for how long at least one shard was at risk"]
+    has_failed_writes: Annotated[bool, "nodes counted writes that failed or were overdue"]
+    may_have_failed_writes: Annotated[
+        bool,
+        "some writes may have failed: nodes counted failed or overdue writes, a disk had errors, or writes had no"
+        " outcome. Other writes may have succeeded",
     ]
-    unknown_ms: NotRequired[Annotated[int, ALWAYS, "for how long at least one shard was at risk"]]
-    has_failed_writes: NotRequired[Annotated[bool, ALWAYS, "nodes counted writes that failed or were overdue"]]
-    may_have_failed_writes: NotRequired[
-        Annotated[
-            bool,
-            ALWAYS,
-            "some writes may have failed: nodes counted failed or overdue writes, a disk had errors, or writes had no"
-            " outcome. Other writes may have succeeded",
-        ]
-    ]
-    stops: NotRequired[
-        Annotated[
-            int,
-            ALWAYS,
-            "shards stopped taking writes, or came to be at risk, at least this many times. `no_writes_ms` and"
-            " `unknown_ms` are totals over all these times. 0 if that never happened, or was not recorded",
-        ]
+    stops: Annotated[
+        int,
+        "shards stopped taking writes, or came to be at risk, at least this many times. `no_writes_ms` and"
+        " `unknown_ms` are totals over all these times. 0 if that never happened, or was not recorded",
     ]
 
 
 class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=True, kw_only=True):
-    """Findings that belong together have opened, changed or ended. A later message with the same `id` replaces it.
-
-    A field with a default is missing in the messages of older daemons.
-    """
+    """Findings that belong together have opened, changed or ended. A later message with the same `id` replaces it."""
 
     id: Annotated[str, Format.INCIDENT_ID, "identifies the incident from its beginning to its end"]
     severity: Annotated[str, Format.SEVERITY, "that of its worst problem so far"]

@@ -1,6 +1,6 @@
 """Functions and constants that build JSON Schemas.
 
-Objects allow additional properties, so that a client that was built for an older daemon accepts those of a newer one.
+Objects allow additional properties, so that a client accepts the further fields of a newer daemon.
 """
 
 from collections.abc import Mapping, Sequence

@@ -7,7 +7,6 @@ all that was observed meanwhile. So these stay, unless a new connection gets an 
 
 import asyncio
 import logging
-import re
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple
 from weakref import WeakSet
@@ -24,8 +23,6 @@ _HUNG_AFTER_CHECKS = 5
 """A stream hangs after so many checks without an ack. Unlike a time, this count excludes a pause of the watcher."""
 _PONG_TIMEOUT_MS = 62_000
 """With the wait before the ping, gRPC ends a silent connection within 70 s, even if no other daemon answers."""
-_REPEATS_ACKS_FROM = (1, 5, 6)
-"""An older daemon sends nothing on a stream without events, so its silence is no sign of a hang."""
 
 _log = logging.getLogger("vizd.watch")
 
@@ -49,11 +46,6 @@ class _Silence(NamedTuple):
 
     ack_count: int
     checks: int
-
-
-def _repeats_acks(daemon_version: str) -> bool:
-    numbers = re.findall(r"\d{1,9}", daemon_version)
-    return tuple(map(int, numbers)) >= _REPEATS_ACKS_FROM
 
 
 class HangCheck:
@@ -89,7 +81,7 @@ class HangCheck:
         silences = {}
         for publisher in self._publishers:
             stream = publisher.stream
-            if stream is None or not _repeats_acks(stream.daemon_version):
+            if stream is None:
                 continue
             previous = self._silences.get(stream)
             if previous is not None and previous.ack_count == stream.ack_count:

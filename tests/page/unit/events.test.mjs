@@ -29,11 +29,12 @@ test("a filter has nodes by name, label or number, shards, and exclusions", () =
   assert.equal(parseTerms("nobody", NODES)[0].field, undefined);
 });
 
-test("a number continues a list of shards or nodes with its minus; after a comma, only a list with a plural", () => {
+test("a number continues a list of shards or nodes with its minus", () => {
   const expected = {
     "shard 2 and 4": ["2,4", ""],
     "shards 2, 4, 6": ["2,4,6", ""],
-    "shard 2, 4": ["2", "4"],
+    "shard 2, 4": ["2,4", ""],
+    "shard 2, node 3": ["2", "3"],
     "s2 or 4": ["2,4", ""],
     "Shards 0, 5, and 10 on nodes 3 and 4": ["0,5,10", "3,17"],
     "-shard 2 and 4": ["not:2,not:4", ""],
@@ -49,8 +50,7 @@ test("a number continues a list of shards or nodes with its minus; after a comma
     const { shards, nodes } = query(text);
     assert.deepEqual([shards, nodes], lists, text);
   }
-  assert.match(hintOf(parseTerms("shard 2 4", NODES)), /^“4” selects a node/);
-  assert.match(hintOf(parseTerms("shard 2, 4", NODES)), /^“4” selects a node. For several shards/);
+  assert.match(hintOf(parseTerms("shard 2 4", NODES)), /^“4” selects a node. For several shards/);
   assert.equal(hintOf(parseTerms("shard 2 and 4", NODES)), "");
   assert.equal(queryOf(parseTerms("s2 and 4", [{ id: 7, name: "s2", label: "s2" }]), true).nodes, "7,4");
 });

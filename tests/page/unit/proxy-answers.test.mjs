@@ -50,9 +50,9 @@ for (const [name, response] of Object.entries(ANSWERS_OF_PROXIES)) {
   });
 }
 
-test("after the daemon's own 404, a request is not repeated at its interval", async () => {
-  const error = { code: "not_found", message: "there is no /api/cluster" };
-  assert.equal(await isRepeatedAfter(Response.json({ error }, { status: 404 })), false);
+test("after the daemon's own 404, a request is repeated at its interval", async () => {
+  const error = { code: "not_found", message: "there is no incident 'x' in the archive" };
+  assert.equal(await isRepeatedAfter(Response.json({ error }, { status: 404 })), true);
 });
 
 test("a slow answer counts from its end, with the daemon's time then", async (context) => {

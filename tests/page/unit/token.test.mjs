@@ -4,9 +4,8 @@ import { test } from "node:test";
 import { daemonPath } from "../../../vizd/page/net/page-path.js";
 import { token } from "../../../vizd/page/net/token.js";
 
-function visit(path, type = "navigate") {
+function visit(path) {
   globalThis.document = { baseURI: `http://127.0.0.1${path}` };
-  performance.getEntriesByType = () => [{ type }];
 }
 
 test("the pages of an archive have the path of their daemon", () => {
@@ -16,16 +15,11 @@ test("the pages of an archive have the path of their daemon", () => {
   }
 });
 
-test("only a page that reloads after an upgrade takes the token of version 1.5.12", () => {
-  const items = new Map([["norikv-viz-token", "of-prod"]]);
-  globalThis.sessionStorage = { getItem: (key) => items.get(key) ?? null, setItem: items.set.bind(items) };
-  for (const [path, type, expected] of [
-    ["/prod/", "reload", "of-prod"],
-    ["/test/", "navigate", ""],
-    ["/test/", "reload", ""],
-    ["/prod/", "navigate", "of-prod"],
-  ]) {
-    visit(path, type);
-    assert.equal(token.get(), expected, `${type} ${path}`);
-  }
+test("each daemon of a host has its own token", () => {
+  const items = new Map([["norikv-viz-token /prod/", "of-prod"]]);
+  globalThis.sessionStorage = { getItem: (key) => items.get(key) ?? null };
+  visit("/prod/");
+  assert.equal(token.get(), "of-prod");
+  visit("/test/");
+  assert.equal(token.get(), "");
 });

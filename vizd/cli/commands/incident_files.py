@@ -88,8 +88,7 @@ def replay(
     The daemon judges a replay by its own clock. So if --speed makes it faster than real time, durations and incidents
     can differ from the original ones. vizctl open FILE shows the original ones.
 
-    The daemon must not have a connection to one of these nodes. An older daemon is asked for its nodes at --url, by
-    default port 9090 of the host in --grpc. --ca is for both ports; without --ca the connection to the gRPC port is not
+    The daemon must not have a connection to one of these nodes. Without --ca, the connection to the gRPC port is not
     encrypted.
     """
     from vizd.cli.commands.replay import replay_file  # Imported here because it loads gRPC, which is slow.

@@ -119,7 +119,7 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
     followed = FollowedIncidents()
     was_stale = False
     async with options.api() as api:
-        # The answer is not used. The request makes a wrong address or an older daemon fail at once.
+        # The answer is not used. The request makes a wrong address or token fail at once.
         await api.incidents(only_open=True)
         async with options.subscriber(Subscription(state="none", incidents=True)) as stream:
             # The events are not needed. A paused stream leaves them out, and still sends incidents.

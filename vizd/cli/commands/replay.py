@@ -16,7 +16,6 @@ import click
 import grpc
 
 from vizd.cli.grpc_options import grpc_credentials, grpc_token
-from vizd.cli.nodes_over_http import connected_nodes_over_http
 from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
 from vizd.cli.progress import UpdateProgress, progress_bar
@@ -103,7 +102,7 @@ def replay_file(
             # The file is checked first, so that a wrong one is reported even if there is no daemon.
             incident.check()
             if not force:
-                incident.protect(_connected_nodes(options, target, token, credentials))
+                incident.protect(_connected_nodes(target, token, credentials))
             with progress_bar() as update_bar:
                 replay = Replay(
                     incident,
@@ -142,12 +141,10 @@ def _exit_on_errors(name: str) -> Iterator[None]:
         exit_with_error(str(error))
 
 
-def _connected_nodes(
-    options: CommonOptions, target: str, token: Token | None, credentials: grpc.ChannelCredentials | None
-) -> dict[int, str]:
+def _connected_nodes(target: str, token: Token | None, credentials: grpc.ChannelCredentials | None) -> dict[int, str]:
     """Return the names of the connected nodes by their numbers.
 
-    An older daemon is asked on its HTTP port. If that fails, this prints a warning and returns an empty map.
+    If a proxy does not pass on the request, this prints a warning and returns an empty map.
 
     :raises CannotReplay: no daemon answers at ``target``, or it refuses the token.
     """
@@ -156,10 +153,7 @@ def _connected_nodes(
     except DaemonError as error:
         raise CannotReplay(f"no daemon at {target} accepted a stream ({error})") from None
     except ListingNotOffered as error:
-        connected = connected_nodes_over_http(options, target)
-        if connected is not None:
-            return connected
-        click.echo(f"vizctl: warning: {error}: update the daemon, or give vizctl its --url", err=True)
+        click.echo(f"vizctl: warning: {error}", err=True)
         return {}
 
 

@@ -7,8 +7,7 @@ two leaders.
 import shutil
 import sys
 from collections.abc import Iterable, Mapping, Sequence
-from http import HTTPStatus
-from typing import Any, NamedTuple
+from typing import Any
 
 import click
 
@@ -20,22 +19,9 @@ from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable, measured_spans_text, 
 from vizd.cli.table_text import state_word, watched_note
 from vizd.cli.text import quantity_text
 from vizd.cli.times import TIME_TYPE, Time
-from vizd.client.api import Api
-from vizd.client.errors import DaemonError
 from vizd.client.incidents import Incident
 
 __all__ = ["shards"]
-
-
-class _Shards(NamedTuple):
-    """What the daemon knows about its shards.
-
-    :ivar rows: the rows of the table, not yet sorted.
-    :ivar measured_spans: a text about the spans that the measurements cover; ``None``: there are no measurements.
-    """
-
-    rows: list[dict[str, Any]]
-    measured_spans: str | None
 
 
 @click.command()
@@ -59,49 +45,27 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
     output = Output(options.is_json)
     async with options.api() as api:
         at_ms = await resolve_time(api, at)
-        known_shards = await _read_shards(output, api, at_ms)
+        answer = await api.shards(at_ms=at_ms)
         state = await read_state_without_events(api, at_ms)
         incidents = await api.incidents(at_ms=at_ms, only_open=True)
-    nodes = state.get("nodes", ())
+    output.warn_if_stale(answer)
+    output.warn_if_incomplete(answer)
+    nodes = state["nodes"]
     table = _new_table(nodes, incidents["incidents"])
-    rows = table.sort(known_shards.rows, column)
+    rows = table.sort(answer["shards"], column)
 
     if output.is_json:
         for row in rows:
             output.print_json(row)
     elif rows:
         _print_table(table, rows, column)
-        output.print_message(_footer(known_shards))
+        output.print_message(f"{quantity_text(len(rows), 'shard')}; {measured_spans_text(answer)}")
     else:
         output.print_message("no node has reported a shard")
     if not nodes and at is None:
         output.print_next_steps(api.address.url)
-    if any(node.get("watched") for node in nodes):
+    if any(node["watched"] for node in nodes):
         output.print_message(watched_note(api.address.url))
-
-
-async def _read_shards(output: Output, api: Api, at_ms: int | None) -> _Shards:
-    """Return the shards of ``/api/shards``, or only their statuses if the daemon is too old for it.
-
-    :param output: receives a warning if the daemon is that old, or stores no new events.
-    :raises DaemonError: the request has failed, or the daemon is also too old for ``/api/cluster``.
-    """
-    try:
-        answer = await api.shards(at_ms=at_ms)
-    except DaemonError as refusal:
-        if refusal.status != HTTPStatus.NOT_FOUND:
-            raise
-        try:
-            cluster = await api.cluster(to_ms=at_ms)
-        except DaemonError:
-            # The error of ``/api/shards`` is more useful: it tells the user to update the daemon.
-            raise refusal from None
-        output.print_warning("this norikv-vizd is an older version, which knows only the leaders of shards")
-        statuses = [status for status in cluster["statuses"] if "shard" in status]
-        return _Shards(statuses, measured_spans=None)
-    output.warn_if_stale(answer)
-    output.warn_if_incomplete(answer)
-    return _Shards(answer["shards"], measured_spans_text(answer))
 
 
 def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]) -> ShardTable:
@@ -109,11 +73,10 @@ def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]
     labels = {}
     states = {}
     for node in nodes:
-        # Older daemons send no label and no verdict.
-        label = node.get("label") or node["name"]
+        label = node["label"] or node["name"]
         if label:
             labels[node["node"]] = label
-        states[node["node"]] = state_word(node.get("verdict", node["state"]))
+        states[node["node"]] = state_word(node["verdict"])
     return ShardTable(labels=labels, states=states, problems=shard_problems(incidents))
 
 
@@ -124,11 +87,3 @@ def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_co
     # The style of a row is the name of a colour, or empty.
     styled = [click.style(line.plain, fg=str(line.style) or None) for line in lines]
     click.echo("\n".join([click.style(heading.plain, bold=True), *styled]))
-
-
-def _footer(known_shards: _Shards) -> str:
-    """Return the number of shards, and the spans that their measurements cover."""
-    count = quantity_text(len(known_shards.rows), "shard")
-    if known_shards.measured_spans is None:
-        return count
-    return f"{count}; {known_shards.measured_spans}"

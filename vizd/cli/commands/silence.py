@@ -19,10 +19,10 @@ from vizd.cli.incident_text import silence_text
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error
-from vizd.cli.text import escape_unprintable
 from vizd.cli.times import UNITS_MS, parse_duration_ms
 from vizd.client.errors import DaemonError
 from vizd.events.selection import split_list
+from vizd.util.printable import escape_unprintable
 
 if TYPE_CHECKING:
     from vizd.wire.vizd_pb2 import BeginSilenceResponse

@@ -102,12 +102,11 @@ def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[
 def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Subject, _Row]:
     """Return a row for each node, and for each shard that may take no writes."""
     rows = {}
-    for status in answer.get("nodes", ()):
-        # Older daemons have a state, but no verdict.
-        verdict = status.get("verdict", status["state"])
+    for status in answer["nodes"]:
+        verdict = status["verdict"]
         node = status["node"]
         rows[_Subject("Swim", node)] = _Row("Swim", subject=name_of(node), text=verdict, since=_since(status))
-    for status in answer.get("shards", ()):
+    for status in answer["shards"]:
         problem = shard_text(status, name_of)
         if problem:
             shard = status["shard"]
@@ -116,8 +115,8 @@ def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Subject, 
 
 
 def _since(status: Mapping[str, Any]) -> str:
-    """Return when a status has last changed. An older daemon tells only when its ``state`` has started."""
-    return time_text(status.get("changed_ms", status["since_ms"]))
+    """Return when a status has last changed."""
+    return time_text(status["changed_ms"])
 
 
 def _subject_of(event: Mapping[str, Any]) -> _Subject:

@@ -2,7 +2,6 @@
 
 import sys
 from enum import IntEnum
-from http import HTTPStatus
 from typing import Any
 
 import click
@@ -12,13 +11,14 @@ from vizd.cli.incident_text import silence_text
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.text import escape_unprintable, join_sentences
+from vizd.cli.text import join_sentences
 from vizd.cli.top.model import Model
 from vizd.cli.top.verdict import Verdict, verdict_of
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import Silence
-from vizd.client.messages import FindingUpdate, Summary
+from vizd.client.messages import Summary
+from vizd.util.printable import escape_unprintable
 
 __all__ = ["ExitStatus", "status"]
 
@@ -80,28 +80,12 @@ async def _read_model(api: Api) -> Model:
     Problems of the severity ``info`` do not count, because a monitoring system has no status for them.
     """
     model = Model(has_stream=False)
-    try:
-        answer = await api.incidents(only_open=True)
-    except DaemonError as error:
-        if error.status != HTTPStatus.NOT_FOUND:
-            raise
-        await _read_older_daemon(api, model)
-        return model
+    answer = await api.incidents(only_open=True)
     summary = msgspec.convert(answer["summary"], Summary)
     if summary.severity == "info":
         summary = msgspec.structs.replace(summary, severity=None)
     model.summary = summary
     return model
-
-
-async def _read_older_daemon(api: Api, model: Model) -> None:
-    """Fill the model from a daemon without ``/api/incidents``: with its nodes and findings, in place of a summary."""
-    model.has_statuses = False
-    model.update_coverage(await api.coverage())
-    insight = await api.insight()
-    for finding in insight["findings"]:
-        if finding["severity"] != "info":
-            model.update_finding(msgspec.convert(finding, FindingUpdate))
 
 
 async def _read_verdict(api: Api, model: Model) -> Verdict:

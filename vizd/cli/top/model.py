@@ -42,7 +42,6 @@ class Model:
     :ivar shard_measurements: the newest answer of ``/api/shards``; ``None`` if there is none.
     :ivar running_compactions: their number on each node, by ``/api/storage``; ``None`` without a complete answer.
     :ivar rates: the numbers of events in the last seconds.
-    :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why the live stream is not connected; ``None`` if it is, or if no stream is used.
     :ivar is_file: whether the server shows an incident file, as ``vizctl open`` does.
     :ivar request_errors: why the last request of a kind has failed, by the name of its method in ``Top``.
@@ -63,7 +62,6 @@ class Model:
         self.shard_measurements: Mapping[str, Any] | None = None
         self.running_compactions: Counter[int] | None = None
         self.rates = EventRates()
-        self.has_statuses = True
         self.connection_error: str | None = "connecting" if has_stream else None
         self.is_file = False
         self.request_errors: dict[str, str] = {}
@@ -73,7 +71,7 @@ class Model:
         self.gap_count = 0
         self.is_truncated = False
         self._has_verdicts = False
-        """Whether the statuses of nodes have a verdict. Those of older daemons do not."""
+        """Whether the status of a node has arrived. Until then, the nodes of events and of the coverage are shown."""
         self._waiting_messages = WaitingMessages()
         self._waiting_statuses = WaitingStatuses()
 
@@ -282,11 +280,10 @@ class Model:
         node.name = status["name"] or node.name
         node.state = status["state"]
         node.since_ms = status["since_ms"]
-        # Older daemons do not send the other fields.
-        node.verdict = status.get("verdict", "")
-        node.label = status.get("label", "")
-        node.is_watched = status.get("watched", False)
-        self._has_verdicts = bool(node.verdict)
+        node.verdict = status["verdict"]
+        node.label = status["label"]
+        node.is_watched = status["watched"]
+        self._has_verdicts = True
 
     # Values for the screen.
 
@@ -362,12 +359,12 @@ class Model:
         return self._shards_with("writes", writes)
 
     def _shards_with(self, field_name: str, value: object) -> list[int]:
-        return sorted(number for number, status in self.shards.items() if status.get(field_name) == value)
+        return sorted(number for number, status in self.shards.items() if status[field_name] == value)
 
     def compaction_count(self, node: NodeRow) -> int:
         """Return the number of compactions that run on a node."""
         if self.running_compactions is None:
-            # As with an older daemon. The events do not show that a compaction has ended with its process.
+            # The events are less exact: they do not show that a compaction has ended with its process.
             return len(node.compactions)
         return self.running_compactions[node.number]
 

@@ -40,8 +40,8 @@ class NodeRow:
 
     :ivar name: the name that the node has given itself; empty if it is not known.
     :ivar state: the state in its status, such as ``alive``; empty if it has no status.
-    :ivar verdict: the verdict in its status, such as ``unreachable``; empty if it has no status, or the daemon is too
-        old for verdicts. The properties then judge by ``state`` and ``is_connected``.
+    :ivar verdict: the verdict in its status, such as ``unreachable``; empty if it has no status yet. The
+        properties then judge by ``is_connected``.
     :ivar label: the short name in its status, or empty.
     :ivar is_connected: whether the node publishes; ``None`` if it never did.
     :ivar fsync_ms: the duration of its newest fsync.
@@ -80,7 +80,7 @@ class NodeRow:
         """Whether no problem of the node is known."""
         if self.verdict:
             return self.verdict == "up"
-        return self.state in ("", "alive", "connected") and not self.is_disconnected
+        return not self.is_disconnected
 
     @property
     def sends_data(self) -> bool:
@@ -91,11 +91,11 @@ class NodeRow:
 
     @property
     def state_word(self) -> str:
-        """The word in the column ``state``: for the node's verdict, or else its state, or else its connection."""
+        """The word in the column ``state``: for the node's verdict, or else its connection."""
         connection = ""
         if self.is_connected is not None:
             connection = "connected" if self.is_connected else "disconnected"
-        return state_word(self.verdict or self.state or connection)
+        return state_word(self.verdict or connection)
 
     @property
     def has_no_writes(self) -> bool:

@@ -101,7 +101,7 @@ class NodeTable:
         return is_down or node.number in self._with_findings
 
     def _row(self, node: NodeRow) -> dict[str, str]:
-        leads = count_text(self._led_counts[node.number]) if self._model.has_statuses else UNKNOWN
+        leads = count_text(self._led_counts[node.number]) if node.verdict else UNKNOWN
         state = _state_cell(node, self._now_ms)
         measurements = _measurement_cells(node, self._model.compaction_count(node))
         return {"node": self._short_labels[node.number], "state": state, "leads": leads, **measurements}

@@ -4,7 +4,6 @@ import asyncio
 import copy
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
-from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from rich.console import Console, Group
@@ -139,10 +138,8 @@ class Top:
             # Asking again would not help.
             raise
         except DaemonError as error:
-            # An older daemon answers 404 for some endpoints. The screen then shows nothing of them.
-            if error.status != HTTPStatus.NOT_FOUND:
-                self.model.request_errors[read.__name__] = str(error)
-                return
+            self.model.request_errors[read.__name__] = str(error)
+            return
         self.model.request_errors.pop(read.__name__, None)
 
     async def read_statuses(self, api: Api) -> None:
@@ -154,15 +151,14 @@ class Top:
         waiting_count = self.model.waiting_count
         after = self.model.change
         try:
-            cluster = await _request_cluster(api, after=after)
+            cluster = await api.cluster(after=after)
         finally:
             # The summary is shown even after an error, or it would freeze. It comes before ``update_statuses``, which
             # shows only the statuses that the summary counts.
             self.model.show_waiting(waiting_count)
-        self.model.has_statuses = cluster is not None
         # After a reconnect during the request, the model expects all statuses, but this answer has only changes.
         is_outdated = self.model.change != after
-        if cluster is not None and not is_outdated:
+        if not is_outdated:
             self._process_answer(self.model.update_statuses, cluster)
 
     async def read_coverage(self, api: Api) -> None:
@@ -177,8 +173,8 @@ class Top:
         timeline = await api.timeline(from_ms=now_ms - TIMELINE_MS, to_ms=now_ms, step_ms=STEP_MS)
         if not self.model.knows_forgotten_nodes:
             # The first step of the timeline starts before the requested time.
-            past = await _request_cluster(api, from_ms=now_ms - TIMELINE_MS - STEP_MS)
-            self._process_answer(self.model.update_forgotten_nodes, past or {"statuses": []})
+            past = await api.cluster(from_ms=now_ms - TIMELINE_MS - STEP_MS)
+            self._process_answer(self.model.update_forgotten_nodes, past)
         self._process_answer(partial(self.model.update_measures, requested_ms=now_ms), timeline)
 
     async def read_compactions(self, api: Api) -> None:
@@ -244,13 +240,3 @@ async def _request_newest_compactions(api: Api, now_ms: int) -> _Answer:
         # The answer is empty, because the log ends earlier. That of a file or of a stale daemon can do so.
         storage = await request_compactions(api, max(0, log_end_ms - _COMPACTIONS_MS))
     return storage
-
-
-async def _request_cluster(api: Api, *, after: int | None = None, from_ms: int | None = None) -> _Answer | None:
-    """Return the answer of ``/api/cluster``; ``None`` if the daemon is too old to have this endpoint."""
-    try:
-        return await api.cluster(after=after, from_ms=from_ms)
-    except DaemonError as error:
-        if error.status != HTTPStatus.NOT_FOUND:
-            raise
-        return None

@@ -11,13 +11,13 @@ from rich.text import Text
 from vizd.cli.event_text import TYPE_LABELS
 from vizd.cli.incident_text import impact_texts, silence_text
 from vizd.cli.table_text import next_steps, watched_note
-from vizd.cli.text import escape_unprintable
 from vizd.cli.times import DATE, TIME_OF_DAY
 from vizd.cli.top.lines import INDENT, STYLES, list_item, more_line, paragraph, symbol, titled, with_dots
 from vizd.cli.top.model import Model
 from vizd.cli.top.verdict import verdict_of
 from vizd.client.incidents import Impact
 from vizd.client.timestamps import time_text
+from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import DAY_MS, two_units_text
 
 __all__ = [

@@ -11,9 +11,10 @@ from rich.cells import cell_len
 from rich.text import Text
 
 from vizd.cli.shard_text import WRITES_TEXTS, ShardTable, measured_spans_text, shard_problems, writes_of
-from vizd.cli.text import escape_unprintable, wrap
+from vizd.cli.text import wrap
 from vizd.cli.top.lines import INDENT, STYLES, heading, paragraph, symbol
 from vizd.cli.top.model import Model
+from vizd.util.printable import escape_unprintable
 
 __all__ = ["shard_lines", "shard_table_lines"]
 
@@ -39,12 +40,8 @@ def shard_lines(model: Model, width: int, with_leaders: bool) -> list[Text]:
     if not model.shards and not model.moves:
         return []
     lines = [heading(f"shards ({len(model.shards):,})")]
-    daemon_judges_writes = any("writes" in status for status in model.shards.values())
-    if daemon_judges_writes:
-        lines += _write_problem_lines(model, width)
-        lines += _other_problem_lines(model, width)
-    else:
-        lines += _leader_problem_lines(model, width)
+    lines += _write_problem_lines(model, width)
+    lines += _other_problem_lines(model, width)
     if model.moves:
         moves = "  ".join(f"s{shard} {escape_unprintable(step)}" for shard, step in sorted(model.moves.items()))
         lines.append(Text(f"moving: {moves}", "cyan"))
@@ -86,16 +83,6 @@ def _other_problem_lines(model: Model, width: int) -> list[Text]:
         if status.get("writes") == "yes":
             shards_by_cause[cause].append(shard)
     return [_shard_list("warning", cause, sorted(shards), width) for cause, shards in sorted(shards_by_cause.items())]
-
-
-def _leader_problem_lines(model: Model, width: int) -> list[Text]:
-    """Return the shards that may have no leader. That is all that an older daemon knows."""
-    lines = []
-    if model.leaderless:
-        lines.append(_shard_list("critical", "no leader", model.leaderless, width))
-    if model.unknown_leaders:
-        lines.append(_shard_list("unknown", "leader not known", model.unknown_leaders, width))
-    return lines
 
 
 def _shard_list(severity: str, problem: str, shards: Sequence[int], width: int) -> Text:

@@ -1,10 +1,9 @@
 """The first line of ``top``, which is also the output of ``vizctl status``: how the cluster is doing.
 
-The daemon's summary says this. Without a summary, because the daemon is older or the connection is lost, the verdict
-is inferred from the findings, and from what is known about the nodes.
+The daemon's summary says this. Without a summary, as after a lost connection, the verdict is the worst finding, or
+says what is missing.
 """
 
-from collections.abc import Sequence
 from typing import NamedTuple
 
 from vizd.cli.text import join_sentences
@@ -12,9 +11,6 @@ from vizd.cli.top.model import Model
 from vizd.client.messages import Summary
 
 __all__ = ["Verdict", "verdict_of"]
-
-_MAX_NAMES = 3
-"""A sentence names at most this many nodes, and counts the others."""
 
 
 class Verdict(NamedTuple):
@@ -55,8 +51,7 @@ def _are_all_nodes_up(summary: Summary) -> bool:
 
 def _are_all_shards_well(summary: Summary) -> bool:
     shards = summary.shards
-    # Older daemons count only the shards with a leader.
-    working_count = shards.get("with_writes", shards["led"]) + shards.get("pausing", 0)
+    working_count = shards["with_writes"] + shards.get("pausing", 0)
     # A cluster without any shard is well, but not one in which no shard works.
     if working_count == 0:
         return shards["total"] == 0
@@ -68,39 +63,21 @@ def _are_all_shards_well(summary: Summary) -> bool:
 
 
 def _infer_verdict(model: Model) -> Verdict:
-    """Return the worst open finding. Without one, all is well unless data is missing."""
+    """Return the worst open finding. Without one, return which data is missing."""
     if model.findings:
         worst, *others = model.open_findings
         more = f" And {len(others)} more." if others else ""
         return Verdict(worst.severity, worst.detail + more)
-    missing_data = _missing_data_text(model)
-    if missing_data is not None:
-        return Verdict("unknown", missing_data)
-    return Verdict("well", "No findings.")
+    return Verdict("unknown", _missing_data_text(model))
 
 
-def _missing_data_text(model: Model) -> str | None:
-    """Return why the lack of findings does not prove that all is well; ``None`` if it does."""
+def _missing_data_text(model: Model) -> str:
+    """Return why the lack of findings does not prove that all is well."""
     if model.connection_error is not None:
         return f"No data: {model.connection_error}"
     if model.statuses_error is not None:
         return f"No current data: {model.statuses_error}"
     if not model.nodes:
         return "No node has published anything yet."
-    # Each daemon that has statuses also has summaries. It sends neither these nor findings if a proxy has removed the
-    # query of the WebSocket.
-    if model.has_statuses:
-        return "The daemon has sent no summary, so problems may be missing here."
-    labels = model.labels
-    # A node that has left the cluster on purpose is not expected to send data.
-    absent = [labels[node.number] for node in model.nodes.values() if node.is_disconnected and node.state != "left"]
-    if absent:
-        return f"No findings, but there is no data from {_join_names(absent)}."
-    return None
-
-
-def _join_names(names: Sequence[str]) -> str:
-    text = ", ".join(names[:_MAX_NAMES])
-    if len(names) > _MAX_NAMES:
-        text += f" and {len(names) - _MAX_NAMES} more"
-    return text
+    # The daemon sends neither summaries nor findings if a proxy has removed the query of the WebSocket.
+    return "The daemon has sent no summary, so problems may be missing here."

@@ -260,8 +260,3 @@ def connection_error_text(error: BaseException | None) -> str:
     if isinstance(error, ConnectionDone):
         return "the server closed the connection"
     return str(error)
-
-
-# The name of version 0.1.0.
-why_not = connection_error_text
-__all__ += ["why_not"]

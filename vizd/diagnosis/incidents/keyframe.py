@@ -73,7 +73,7 @@ class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):
 
 
 class _RecordRows(msgspec.Struct, array_like=True, tag="record"):
-    """Further items for the lists of a record. Up to version 1.0.0, the header had all of them."""
+    """Further items for the lists of a record. They are stored apart from the header if they are large."""
 
     id: str
     problems: list[Problem] = []
@@ -125,7 +125,7 @@ def keyframe_pieces(stored: StoredIncidents) -> Iterator[bytes]:
 def _header_contents(header: IncidentsHeader) -> list[_Content]:
     """Return the header, and the lists of its records separately if they are too large for one piece."""
     records_bytes = len(msgspec.msgpack.encode(header.records))
-    # Version 1.0.0 can read only this form. It may share the log, or open an exported file.
+    # The usual records are small, and need no pieces of their own.
     if records_bytes <= _MAX_HEADER_RECORDS_BYTES:
         return [header]
     without_rows = [replace(record, problems=[], absences=[], series=[]) for record in header.records]

@@ -79,8 +79,8 @@ class Present:
 def _not_known(last: Summary, stale: messages.Stale) -> Summary:
     """Return the summary of a stale daemon, which claims nothing about the cluster.
 
-    Older clients ignore the field ``stale``. They show "not known" for a summary without a severity and without a node
-    that is up. Only a critical problem keeps its severity, because nothing has shown that it is over.
+    It has no severity and no node that is up, so even a client that ignores the field ``stale`` shows "not known".
+    Only a critical problem keeps its severity, because nothing has shown that it is over.
 
     :param last: the summary as of the last stored window.
     """

@@ -17,10 +17,8 @@ export const NO_FILTER = { text: "", hasGauges: true };
 const LONG_TITLES = TITLES.map(([pattern]) => pattern).filter((pattern) => pattern.includes(" "));
 /** `node 3`, `shards 7` and a title count as one word. */
 const WORD = new RegExp(String.raw`-?\b(?:(?:node|shard)s? \d+\b|(?:${LONG_TITLES.join("|")})\b:?)|[^\s,]+`, "gi");
-/** `and` and `or` separate terms as a comma does. The group keeps the separators in the result of `split`. */
-const SEPARATOR = /(,|\s(?:and|or)\s)/i;
-/** `shards 2`, `nodes 1`. */
-const PLURAL = /^-?(?:node|shard)s /i;
+/** `and` and `or` separate terms as a comma does. */
+const SEPARATOR = /,|\s(?:and|or)\s/i;
 /** Articles, prepositions and conjunctions. `without`, `except` and `but` are refused: ignoring them inverts a filter. */
 export const STOP_WORD =
   /^(a|an|the|about|across|after|as|at|before|between|by|during|for|from|in|into|of|on|over|per|since|to|under|until|with|within|and|or|when|while)$/i;
@@ -38,13 +36,9 @@ const NUMBER_FIRST = /^\s*\d+(?!\S)/;
  */
 export function parseTerms(text, nodes) {
   const terms = [];
-  const pieces = text.split(SEPARATOR);
-  for (let index = 0; index < pieces.length; index += 2) {
-    const part = pieces[index];
+  for (const part of text.split(SEPARATOR)) {
     const before = terms.at(-1);
-    // In older links, `shard 2, 4` is shard 2 on node 4. So a comma continues only a list that has a plural.
-    const mayContinue = pieces[index - 1] !== "," || PLURAL.test(before?.word ?? "");
-    const prefix = mayContinue && NUMBER_FIRST.test(part) ? listPrefix(before) : "";
+    const prefix = NUMBER_FIRST.test(part) ? listPrefix(before) : "";
     terms.push(...termsOfPart(prefix + part.trimStart(), nodes));
   }
   return terms;

@@ -196,7 +196,7 @@ async function errorOf(response) {
   const body = await response.json().catch(() => undefined);
   const { code, message } = body?.error ?? {};
   if (typeof message !== "string") return {};
-  // Other servers use this format and this code too. In each version of the daemon, the text of a 404 starts alike.
+  // Other servers use this format and this code too. The daemon's own 404 always starts alike.
   if (code === "not_found" && !message.startsWith("there is no ")) return { message };
   return { code, message };
 }

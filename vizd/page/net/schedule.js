@@ -3,8 +3,6 @@ import { ApiError } from "./api.js";
 
 /** After an error, a request with a long interval is repeated sooner: after this time. */
 const MAX_RETRY_MS = 30_000;
-/** After the daemon's own 404, a request is repeated only rarely. The daemon is too old for it, but may be upgraded. */
-const MISSING_RETRY_MS = 3_600_000;
 /** The due time of a request that is running. */
 const RUNNING = Infinity;
 
@@ -34,7 +32,7 @@ export class Schedule {
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.status === 401) this.onUnauthorized();
-      waitMs = error.code === "not_found" ? MISSING_RETRY_MS : Math.min(everyMs, MAX_RETRY_MS);
+      waitMs = Math.min(everyMs, MAX_RETRY_MS);
     } finally {
       this.#dueAt.set(name, performance.now() + waitMs);
     }

@@ -13,7 +13,7 @@ __all__ = ["merge_counts", "pack_counts", "unpack_counts"]
 _COUNT_BYTES = 8
 _COUNTS = struct.Struct(f"<{len(TYPES)}Q")
 _FIRST_TYPES = 8
-"""The number of types that all versions have. The later ones are those of watchers."""
+"""The number of types that each record has. The later ones are those of watchers."""
 
 
 def pack_counts(counts: Sequence[int]) -> bytes:
@@ -21,7 +21,7 @@ def pack_counts(counts: Sequence[int]) -> bytes:
     record = _COUNTS.pack(*counts)
     if any(counts[_FIRST_TYPES:]):
         return record
-    # The zeros of the later types are left out, because older daemons of a shared log can read only this length.
+    # The zeros of the later types are left out, which makes the usual record shorter.
     return record[: _FIRST_TYPES * _COUNT_BYTES]
 
 
