@@ -1,1 +1,1 @@
-"""Names and files of released versions, which the current program has to support. See ``CONTRIBUTING.md``."""
+"""The stored data of each release, and a snapshot of the documented names. See ``CONTRIBUTING.md``."""

@@ -1,6 +1,5 @@
-"""Decides which differences between the public names of two versions break the users of the earlier one."""
+"""Decides which differences between the snapshot of names and the current ones can break a program."""
 
-import re
 from collections.abc import Iterator
 
 from tests.released.names import REQUIRED, Names
@@ -10,39 +9,26 @@ __all__ = ["breaking_changes"]
 
 _OPTIONAL = ", optional"
 _CLIENT_MESSAGES = frozenset(client_schemas())
-_CORRECTED = {
-    # Exclusions, kinds and names in lower case. This answer had only the names of types before, and has them again.
-    "1.4.0": re.compile(r"StatsClient\.filter\.types\[\]=(-.+|\w+\.\w+|[a-z_-]+)"),
-}
-"""By release: the names that were changed on purpose. ``docs/howto/upgrading.md`` tells the users of each."""
 _RULE_ENUMS = frozenset(("Finding.rule", "Incident.cause", "Insight.no_data[]", "finding.rule", "incident.cause"))
 """The enums with the names of the rules. Any version may add a rule."""
 
 
-def _is_corrected(version: str, name: str) -> bool:
-    """Return whether a later version has changed this name of a release on purpose."""
-    return version in _CORRECTED and _CORRECTED[version].fullmatch(name) is not None
-
-
-def breaking_changes(version: str, recorded: Names, current: Names) -> Iterator[str]:
-    """Yield a line for each difference that breaks the users of a release."""
-    yield from _changed_names(version, recorded, current)
+def breaking_changes(recorded: Names, current: Names) -> Iterator[str]:
+    """Yield a line for each difference that can break a program that follows the manual."""
+    yield from _changed_names(recorded, current)
     yield from _new_required_fields(recorded["websocket"], current["websocket"])
     for subject in ("http", "websocket"):
         yield from _new_required_parameters(subject, recorded[subject], current[subject])
-    # The builds before 1.0.0 are named by their commits. Enums still grew after them.
-    if "." in version:
-        for subject in ("http", "websocket"):
-            yield from _new_answer_values(subject, recorded[subject], current[subject])
+        yield from _new_answer_values(subject, recorded[subject], current[subject])
 
 
-def _changed_names(version: str, recorded: Names, current: Names) -> Iterator[str]:
-    """Yield a line for each name of a release that is missing or has changed. Only a request may accept more."""
+def _changed_names(recorded: Names, current: Names) -> Iterator[str]:
+    """Yield a line for each recorded name that is missing or has changed. Only a request may accept more."""
     for subject, names in recorded.items():
         for name, before in names.items():
             now = current[subject].get(name, "missing")
             is_widened_request = _is_request(subject, name) and _accepted(before) <= _accepted(now)
-            if now != before and not is_widened_request and not _is_corrected(version, name):
+            if now != before and not is_widened_request:
                 yield f"{subject}: {name}: was {before!r}, is {now!r}"
 
 

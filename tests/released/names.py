@@ -1,10 +1,8 @@
 """All public names of the program, each with what its users depend on, such as a type, a default or a number."""
 
 import ast
-import contextlib
 import importlib
 import inspect
-import io
 import pkgutil
 import re
 import textwrap
@@ -19,6 +17,8 @@ import vizd.client
 from tools.tables import markdown
 from vizd.cli.main import vizctl
 from vizd.monitoring.metric_definitions import METRICS
+from vizd.sim.scenarios import SCENARIOS
+from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
 from vizd.tap import Options
 from vizd.web.routes import asyncapi, openapi
 from vizd.wire.vizd_pb2 import DESCRIPTOR
@@ -43,8 +43,6 @@ _SCALARS = {
     if name.startswith("TYPE_")
 }
 """The types of protobuf fields by their numbers."""
-_SIMULATE = re.compile(r"^  (?:(--[\w-]+)(?: ([A-Z]\S*))?|([a-z][a-z0-9-]*)) ", re.MULTILINE)
-"""An option or a scenario in the output of ``vizctl simulate --help``."""
 
 
 def public_names() -> Names:
@@ -77,8 +75,7 @@ def _daemon_options() -> Named:
 def _command(path: str, command: click.Command) -> Named:
     yield path, "command"
     if path == "vizctl simulate":
-        yield from _simulate(path)
-        return
+        yield from ((f"{path} {name}", "scenario") for name in (*SCENARIOS, *REAL_NODE_SCENARIOS))
     for each in command.params:
         if isinstance(each, click.Option):
             has_default = isinstance(each.default, str | int | float)
@@ -90,14 +87,6 @@ def _command(path: str, command: click.Command) -> Named:
             yield f"{path} {each.human_readable_name}", "argument"
     for name, each_command in getattr(command, "commands", {}).items():
         yield from _command(f"{path} {name}", each_command)
-
-
-def _simulate(path: str) -> Named:
-    """Read the help text, because this command does not use click for its options."""
-    with contextlib.redirect_stdout(io.StringIO()) as text, contextlib.suppress(SystemExit):
-        vizctl.main(["simulate", "--help"], prog_name="vizctl", standalone_mode=False)
-    for option, metavar, scenario in _SIMULATE.findall(text.getvalue()):
-        yield (f"{path} {option}", "value" if metavar else "flag") if option else (f"{path} {scenario}", "scenario")
 
 
 # HTTP and WebSocket.

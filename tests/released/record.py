@@ -1,10 +1,13 @@
-"""``python -m tests.released.record``: record the names and files of this version.
+"""``python -m tests.released.record``: record the stored data of this version, and replace the snapshot of names.
 
-It runs daemons with a data directory and with a Redis server, and writes the
-folder ``tests/released/VERSION``:
+With ``--names``, it only replaces the snapshot. That consists of two files in ``tests/released/``:
 
     names.json           all public names; of ``vizd.client``, those that the documentation mentions. See ``names``
     log-sources.json     the sources of log lines, see ``log_sources``
+
+For the stored data, it runs daemons with a data directory and with a Redis server, and writes the folder
+``tests/released/VERSION``:
+
     data-directory.zip   the data directory
     redis-log.aof.gz     the commands that create the log in Redis
     incident.viz         the file that ``vizctl export`` has written
@@ -119,6 +122,13 @@ def ask(daemon: Daemon) -> dict[str, Any]:
     return answers
 
 
+def record_names() -> None:
+    """Replace the snapshot of names."""
+    names = public_names()
+    _write_json(FOLDER / "names.json", names | {"client": documented(names["client"])}, indent=1)
+    _write_json(FOLDER / "log-sources.json", log_sources(), indent=1)
+
+
 def record(version: str) -> None:
     """Write the folder of ``version``, which must not exist: a release is recorded once."""
     if (FOLDER / version).exists():
@@ -127,9 +137,6 @@ def record(version: str) -> None:
         place = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         directory, folder = place / "data", place / "recorded"
         folder.mkdir()
-        names = public_names()
-        _write_json(folder / "names.json", names | {"client": documented(names["client"])}, indent=1)
-        _write_json(folder / "log-sources.json", log_sources(), indent=1)
         server = start_recording_redis()
         stack.callback(server.close)
 
@@ -163,6 +170,8 @@ def _write_json(path: Path, value: Any, indent: int | None = None) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) > 1:
-        sys.exit("usage: python -m tests.released.record")
-    record(__version__)
+    if sys.argv[1:] not in ([], ["--names"]):
+        sys.exit("usage: python -m tests.released.record [--names]")
+    if not sys.argv[1:]:
+        record(__version__)
+    record_names()

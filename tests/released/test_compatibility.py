@@ -1,4 +1,4 @@
-"""Tests of the rules by which the names of a release are compared with the current ones."""
+"""Tests of the rules by which the recorded names are compared with the current ones."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -11,14 +11,14 @@ WIDER_THAN_INTEGER = ("number", "integer or string", "integer, optional")
 NO_NAMES: Names = {"http": {}, "websocket": {}}
 
 
-def is_break(subject: str, name: str, before: str, now: str | None, version: str = "1.3.0") -> bool:
+def is_break(subject: str, name: str, before: str, now: str | None) -> bool:
     """:param now: ``None``: the name is missing."""
     current = {} if now is None else {name: now}
-    return any(breaking_changes(version, NO_NAMES | {subject: {name: before}}, NO_NAMES | {subject: current}))
+    return any(breaking_changes(NO_NAMES | {subject: {name: before}}, NO_NAMES | {subject: current}))
 
 
 def is_breaking_addition(subject: str, recorded: dict[str, str], added: dict[str, str]) -> bool:
-    return any(breaking_changes("1.3.0", NO_NAMES | {subject: recorded}, NO_NAMES | {subject: recorded | added}))
+    return any(breaking_changes(NO_NAMES | {subject: recorded}, NO_NAMES | {subject: recorded | added}))
 
 
 class CompatibilityTests(SynchronousTestCase):
@@ -61,9 +61,3 @@ class CompatibilityTests(SynchronousTestCase):
     def test_no_name_may_be_missing(self) -> None:
         for subject, name in (*REQUESTS, *ANSWERS):
             self.assertTrue(is_break(subject, name, before="integer", now=None), name)
-
-    def test_a_correction_covers_only_its_names_in_its_release(self) -> None:
-        field = "StatsClient.filter.types[]"
-        self.assertFalse(is_break("http", f"{field}=-Wal.Fsync", before="value", now=None, version="1.4.0"))
-        self.assertTrue(is_break("http", f"{field}=-Wal.Fsync", before="value", now=None, version="1.3.0"))
-        self.assertTrue(is_break("http", f"{field}=Wal", before="value", now=None, version="1.4.0"))

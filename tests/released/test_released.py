@@ -1,4 +1,4 @@
-"""The current program keeps all public names of released versions, and opens their files with the same answers."""
+"""The current program opens the data of each release with the same answers, and breaks no documented name unawares."""
 
 import contextlib
 import gzip
@@ -24,14 +24,16 @@ from tests.support.web.webhook import Webhook
 from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader
 
-VERSIONS = sorted(path.parent for path in FOLDER.glob("*/names.json"))
+VERSIONS = sorted(path.parent for path in FOLDER.glob("*/expected.json"))
 FIRST_VERSION = "e5ddee8"
-"""Its recording has only windows that are not sealed, no incidents, and no sources of log lines."""
+"""Its recording has only windows that are not sealed, and no incidents."""
 VERSIONS_WITHOUT_EXACT_FILES = (FIRST_VERSION, "5dd41d1")
 OUTAGES = sorted(FOLDER.glob("*/outages"))
 """Of the versions that have an archive and notifications."""
 VERSION_WITH_UNSENT_OUTAGE = "0e6c0cfb"
 """Its daemon with Redis had sent "db-3 died. All shards take writes.", and nothing when db-2 died too."""
+FIRST_RELEASES = {FIRST_VERSION, "5dd41d1", "0e6c0cfb", "1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.5.22"}
+BREAK_ADVICE = "If users gain from this, give the step in NEWS.md, and run: python -m tests.released.record --names"
 WINDOW_MS = 50
 AT_TIME = """
 import time
@@ -84,15 +86,12 @@ def expected(folder: Path) -> Any:
 
 
 class NamesTests(SynchronousTestCase):
-    def test_all_public_names_still_exist(self) -> None:
-        self.assertTrue(VERSIONS)
-        current = public_names()
-        for folder in VERSIONS:
-            recorded = json.loads((folder / "names.json").read_text())
-            changed = list(breaking_changes(folder.name, recorded, current))
-            if changed:
-                lines = "\n  ".join([f"public names of {folder.name} are missing or have changed:", *changed])
-                self.fail(f"{lines}\nA public thing that is renamed keeps its old name as an alias.")
+    def test_all_documented_names_still_exist(self) -> None:
+        recorded = json.loads((FOLDER / "names.json").read_text())
+        changed = list(breaking_changes(recorded, public_names()))
+        if changed:
+            lines = "\n  ".join(["documented names are missing or have changed:", *changed])
+            self.fail(f"{lines}\n{BREAK_ADVICE}")
 
     def test_no_route_requires_a_parameter_that_its_description_calls_optional(self) -> None:
         opened = serve_file((FOLDER / "1.5.0/incident.viz").read_bytes())
@@ -109,21 +108,19 @@ class NamesTests(SynchronousTestCase):
     def test_log_lines_keep_their_source(self) -> None:
         current = log_sources()
         formats = {each for of_source in current.values() for each in of_source}
-        for folder in VERSIONS:
-            if folder.name != FIRST_VERSION:
-                recorded = json.loads((folder / "log-sources.json").read_text())
-                advice = "the source is the last part of the namespace of a Logger"
-                self.assertEqual(recorded.keys() - current.keys(), set(), f"sources are missing: {advice}")
-                for source, of_source in recorded.items():
-                    moved = formats.intersection(of_source).difference(current[source])
-                    self.assertEqual(moved, set(), f"these lines had the source {source}: {advice}")
+        recorded = json.loads((FOLDER / "log-sources.json").read_text())
+        advice = "the source is the last part of the namespace of a Logger"
+        self.assertEqual(recorded.keys() - current.keys(), set(), f"sources are missing: {advice}")
+        for source, of_source in recorded.items():
+            moved = formats.intersection(of_source).difference(current[source])
+            self.assertEqual(moved, set(), f"these lines had the source {source}: {advice}")
 
 
 class FilesTests(SynchronousTestCase):
     """Daemons with the files of released versions."""
 
     def setUp(self) -> None:
-        self.assertTrue(VERSIONS)
+        self.assertLessEqual(FIRST_RELEASES, {folder.name for folder in VERSIONS})
 
     def daemon(self, *options: str, **arguments: Any) -> Daemon:
         daemon = Daemon(*options, **arguments)
