@@ -16,7 +16,7 @@ from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
-from vizd.eventlog.clock import MAX_CLIENT_AHEAD_MS
+from vizd.eventlog.open_range import MAX_CLIENT_AHEAD_MS, OpenRange
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.allowance import Allowance, CpuTimes
 from vizd.ingest.inbox import Inbox
@@ -226,34 +226,32 @@ class Coalescer(Service):
             return None
         return f"a tick failed {ago_s:.0f} s ago: {self._last_failure.error}"
 
-    def request_missing_windows(self, to_ms: int) -> bool:
-        """Arrange for the log to get all windows that start before ``to_ms``; return whether a reader has to wait.
+    def request_missing_windows(self, to_ms: int) -> OpenRange | None:
+        """Arrange for the log to get all windows that start before ``to_ms``; return ``None`` if it has them.
 
-        This may start the open window again, and wake the loop. No reader waits for a time that is more than
-        ``MAX_CLIENT_AHEAD_MS`` in the future. That is judged by the log's clock, which ignores a recent step.
-        A reader that waits has to call this again after each append.
+        This may start the open window again, and wake the loop. The log's clock, which ignores a recent step, judges
+        how far ``to_ms`` is ahead. A reader that waits has to call this again after each append.
         """
         builder = self._builder
         if to_ms <= builder.complete_before_ms:
-            return False
+            return None
         now_ms = self._wall_ms()
         monotonic_ms = int(self._monotonic() * 1000)
         ahead_ms = to_ms - builder.peek_log_ms(now_ms, monotonic_ms)
-        if ahead_ms > MAX_CLIENT_AHEAD_MS:
-            return False
 
         # The open window has no events yet, so it can start now. It is up to a second old during a sleep.
         if not self._inbox.event_count:
             builder.restart_window(now_ms, monotonic_ms)
         if to_ms <= builder.complete_before_ms:
-            return False
+            return None
 
         # Readers continue after an append, so they need a window that reaches ``to_ms``, even an empty one. In a shared
         # log, only such a window proves that no other daemon adds to the range.
-        builder.request_window(to_ms, due_ms=monotonic_ms + ahead_ms)
-        if self.running and self._loop.skips_next_tick:
-            self._loop.wake()
-        return True
+        if ahead_ms <= MAX_CLIENT_AHEAD_MS:
+            builder.request_window(to_ms, due_ms=monotonic_ms + ahead_ms)
+            if self.running and self._loop.skips_next_tick:
+                self._loop.wake()
+        return OpenRange(builder.complete_before_ms, ahead_ms)
 
     # One tick.
 

@@ -33,6 +33,7 @@ from vizd.diagnosis.archive.directory import Directory
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
+from vizd.eventlog.open_range import OpenRange
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.allowance import CpuTimes
@@ -137,7 +138,6 @@ class Vizd(MultiService):
         self._context = context
         self._supervisor = supervisor or SupervisorNotifier({}, reactor)
         self.is_replaced = False
-        self._is_log_final = False
         """The daemon has drained, and no other one writes to its log."""
         self._stopped: Deferred[None] | None = None
 
@@ -226,11 +226,11 @@ class Vizd(MultiService):
             allows_compression=config.websocket_compression == "on",
         )
 
-    def _request_missing_windows(self, to_ms: int) -> bool:
-        """Request the windows that start before ``to_ms``, and return whether a reader has to wait for them."""
-        if self._is_log_final or self._has_recording_ended():
+    def _request_missing_windows(self, to_ms: int) -> OpenRange | None:
+        """Request the windows that start before ``to_ms``; return ``None`` if the log has them all."""
+        if self._has_recording_ended():
             # No window follows.
-            return False
+            return None
         return self._coalescer.request_missing_windows(to_ms)
 
     def _show_staleness(self) -> None:
@@ -388,8 +388,7 @@ class Vizd(MultiService):
         if self.is_replaced:
             # The process keeps running, so the answers continue. The ports of the new daemon must not wait for them.
             return
-        self._is_log_final = self._context.shared is None
-        self._stream.open_ranges.release_readers()
+        self._stream.open_ranges.shorten_waits(is_log_shared=self._context.shared is not None)
         aborted_count = await self._http.wait_for_answers(deadline_s)
         if aborted_count:
             _logger.warn(

@@ -44,7 +44,7 @@ def gap(from_ms: int, to_ms: int, reason: str = "trimmed") -> dict[str, Any]:
 
 
 def totals(count: int, next_from: int | None = None) -> dict[str, Any]:
-    return {"total_events": count, "next_from": next_from}
+    return {"total_events": count, "next_from": next_from, "log_from_ms": 0}
 
 
 class RealDaemonTests(VizctlCase):
@@ -144,13 +144,14 @@ class ResumedHistoryTests(VizctlCase):
         self.assertEqual(queries, ["types=Swim", "from=150&to=500&types=Swim", "from=300&to=500&types=Swim"])
 
     def test_it_ends_at_the_requested_time_or_where_the_log_ended(self) -> None:
-        for start_ms, end, query in (
-            (100, "400", "from=150&to=400"),
-            (100, "900", "from=150&to=500"),
-            (600, "900", "from=650&to=650"),
+        for start_ms, options, query in (
+            (100, ("--to", "400"), "from=150&to=400"),
+            (100, ("--to", "900"), "from=150&to=900"),
+            (100, (), "from=150&to=500"),
+            (600, (), "from=650&to=650"),
         ):
-            _, queries = self.history([[batch(start_ms, 1)], [totals(0)]], "--to", end)
-            self.assertEqual(queries, [f"to={end}", query])
+            _, queries = self.history([[batch(start_ms, 1)], [totals(0)]], *options)
+            self.assertEqual(queries[1:], [query])
 
     def test_the_limit_is_for_all_answers_together(self) -> None:
         answers = [[batch(100, 1, 2)], [batch(150, 3, 4), batch(200, 5), totals(3, next_from=250)]]

@@ -181,7 +181,7 @@ class DiskTests(Paging, Directories):
             connection.execute("UPDATE blocks SET rest = x'00' WHERE seq = ?", (seqs[20],))
             connection.commit()
         log = await self.opened(directory)
-        self.assertEqual(await self.gap_reasons(log), ["corrupt", "corrupt"])
+        self.assertEqual(await self.gap_reasons(log), ["restart", "corrupt", "corrupt"])
         await self.check_random_requests(log, missing={*range(seqs[5], seqs[6]), *range(seqs[20], seqs[21])})
 
     async def test_a_search_for_a_kind_skips_the_other_blocks_of_its_type_also_after_a_restart(self) -> None:
@@ -233,5 +233,5 @@ class FileTests(Paging, TestCase):
         writer.end()
         content = FileContent(IncidentReader(io.BytesIO(file.getvalue()), 1 << 30), 1 << 30)
         list(content.read())
-        self.assertEqual(await self.gap_reasons(content.log), ["corrupt"])
+        self.assertEqual(await self.gap_reasons(content.log), ["restart", "corrupt"])
         await self.check_random_requests(content.log, missing=range(61, 71))

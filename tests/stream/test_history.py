@@ -202,7 +202,7 @@ class HistoryTests(TestCase):
                 self.assertEqual((gap["windows"], gap["events"], gap["reason"]), (None, None, "trimmed"))
 
     async def test_a_cancelled_history_reports_what_it_has_sent(self) -> None:
-        reading = Reading(filled(), 5, 10_000)
+        reading = Reading(filled(), 0, 10_000)
         await reading.feed()
         reading.say()
         end = json.loads(reading.history.end(cancelled=True).payload)
@@ -210,7 +210,7 @@ class HistoryTests(TestCase):
             end,
             {
                 "type": "history_end",
-                "from_ms": 5,
+                "from_ms": 0,
                 "to_ms": 10_000,
                 "batches": 1,
                 "events": 2,

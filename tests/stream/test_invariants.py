@@ -452,11 +452,12 @@ class AnyClient(RuleBasedStateMachine):
         if state:
             begins = max(oldest.seq, sum(window.start_ms < from_ms for window in self.windows))
             self.past_state = (begins, self.limits) if self.right_state(begins, self.limits) else None
-        if oldest.end_ms is not None and oldest.end_ms > from_ms and to_ms > from_ms:
-            first_ms = self.windows[oldest.seq].start_ms
+        was_trimmed = oldest.end_ms is not None
+        begins_before_log = from_ms < oldest.end_ms if was_trimmed else 0 < from_ms < log_from_ms
+        if begins_before_log and to_ms > from_ms:
             self.past_gaps.append({
-                "type": "gap", "from_ms": from_ms, "to_ms": min(first_ms, to_ms), "windows": None, "events": None,
-                "reason": "trimmed", "history": True,
+                "type": "gap", "from_ms": from_ms, "to_ms": min(log_from_ms, to_ms), "windows": None, "events": None,
+                "reason": "trimmed" if was_trimmed else "restart", "history": True,
             })  # fmt: skip
 
     @rule()

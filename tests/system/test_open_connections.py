@@ -153,8 +153,8 @@ class OpenConnectionTests(SharedCase):
     def test_a_range_that_waits_is_answered_without_its_timeout(self) -> None:
         # With these limits, only the stop can end the wait.
         prelude = (
-            f"{PATIENT}; import vizd.coalescer, vizd.web.open_ranges"
-            "; vizd.coalescer.MAX_CLIENT_AHEAD_MS = 10**9; vizd.web.open_ranges.STORE_TIMEOUT_S = 600"
+            f"{PATIENT}; import vizd.web.open_ranges as ranges"
+            "; ranges.MAX_CLIENT_AHEAD_MS = 10**9; ranges.STORE_TIMEOUT_S = 600"
         )
         daemon = self.start(prelude=prelude)
         self.fill_log(daemon, event_count=3)
@@ -164,7 +164,10 @@ class OpenConnectionTests(SharedCase):
         first_bytes = connection.recv(1_000)
         self.assertEqual(daemon.end(), 0)
         health = Answer(first_bytes + read_to_end(connection))
-        self.assertEqual(Answer(health.rest).json["total_events"], 3)
+        history = Answer(health.rest).json
+        self.assertEqual(history["total_events"], 3)
+        # The next daemon can store windows in the rest of the range.
+        self.assertEqual([(gap["reason"], gap["to_ms"]) for gap in history["gaps"]], [("pending", to_ms)])
 
     def test_ready_answers_during_the_drain(self) -> None:
         daemon = self.start()

@@ -61,7 +61,7 @@ class PollingTests(SharedCase):
     def check_adjacent_ranges(self, reader: Daemon, node: Publisher) -> None:
         """Let clients with different clocks poll while the node sends."""
         chance = random.Random(SEARCH)
-        leads_ms = [5, 250, -250, *(chance.randint(-250, 250) for _ in range(3))]
+        leads_ms = [5, 250, -250, 800, *(chance.randint(-250, 800) for _ in range(2))]
 
         def send_next() -> None:
             if node.seq < EVENTS:
@@ -137,6 +137,32 @@ class PollingTests(SharedCase):
             items = list(IncidentReader(io.BytesIO(response.read())).items())
         [window] = [content for kind, content in items if kind == "window"]
         self.assertEqual(numbers(window["events"]), [0, 1, 2])
+
+    def test_an_export_into_the_future_ends_where_the_log_is_final_and_says_so(self) -> None:
+        daemon = self.alone()
+        node = self.publisher(daemon)
+        node.send(numbered(0, 3))
+        node.wait_stored()
+        to_ms = now_ms() + 3_600_000
+        with closing(http.client.HTTPConnection("127.0.0.1", daemon.http_port, timeout=TIMEOUT_S)) as connection:
+            connection.request("GET", f"/api/export?to={to_ms}")
+            response = connection.getresponse()
+            items = list(IncidentReader(io.BytesIO(response.read())).items())
+            pending_from_ms = int(response.headers["Vizd-Pending-From"])
+            self.assertLessEqual(pending_from_ms, now_ms())
+            self.assertEqual([kind for kind, _ in items if kind in ("window", "gap")], ["window"])
+
+            connection.request("GET", f"/api/export?from={to_ms - 1}&to={to_ms}")
+            self.assertIn("its end is not final", json.load(connection.getresponse())["error"]["message"])
+
+    def test_a_change_is_valid_at_each_daemon_of_a_log(self) -> None:
+        self.redis()
+        first, second = self.daemon(), self.daemon()
+        self.publisher(first)
+        first.wait_until(lambda: first.get("/api/cluster")[1]["statuses"])
+        change = first.get("/api/cluster")[1]["change"]
+        second.wait_until(lambda: second.get("/api/cluster")[1]["change"] >= change)
+        self.assertNotIn("truncated", second.get(f"/api/cluster?after={change}")[1])
 
     def test_no_range_waits_after_the_end_of_a_recording(self) -> None:
         source = self.alone()

@@ -55,7 +55,9 @@ class RateTests(SynchronousTestCase):
         origin = "http://localhost:3000"
         answers = [Browser(self.root, self.clock).get("/api/stats", Origin=origin) for _ in range(6)]
         self.assertEqual((answers[-1].status, answers[-1].headers["access-control-allow-origin"]), (429, origin))
-        self.assertEqual(answers[-1].headers["access-control-expose-headers"], "retry-after, content-disposition")
+        self.assertEqual(
+            answers[-1].headers["access-control-expose-headers"], "retry-after, content-disposition, vizd-pending-from"
+        )
 
     def test_health_checks_are_not_limited(self) -> None:
         self.assertEqual({self.get("/health").status for _ in range(20)}, {200})

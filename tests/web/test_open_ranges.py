@@ -25,7 +25,7 @@ from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.inbox import Inbox
 from vizd.web.endpoints.history import HistoryEndpoint
-from vizd.web.open_ranges import STORE_TIMEOUT_S
+from vizd.web.open_ranges import MAX_WAITING_AHEAD, STORE_TIMEOUT_S
 from vizd.web.site import Root
 
 T = TypeVar("T")
@@ -122,6 +122,16 @@ def answered_numbers(browser: Browser) -> list[int]:
     return [number for batch in browser.heard().json["batches"] for number in numbers(batch["events"])]
 
 
+def gaps_of(answer: dict[str, Any]) -> list[tuple[str, int, int]]:
+    """Return the reason of each gap, and its times since the start."""
+    return [(gap["reason"], gap["from_ms"] - START_MS, gap["to_ms"] - START_MS) for gap in answer["gaps"]]
+
+
+def numbers_and_gaps(browser: Browser) -> tuple[list[int], list[tuple[str, int, int]]]:
+    answer = browser.heard().json
+    return [number for batch in answer["batches"] for number in numbers(batch["events"])], gaps_of(answer)
+
+
 def history_numbers(messages: list[dict[str, Any]]) -> list[int]:
     batches = [message for message in messages if message["type"] == "batch" and message.get("history")]
     return [number for batch in batches for number in numbers(batch["data"]["events"])]
@@ -162,10 +172,78 @@ class HttpTests(StreamCase):
         self.assertEqual(answered_numbers(newest), [1])
         self.assertEqual(json.loads(lines.heard().body.splitlines()[-1])["total_events"], 2)
 
+    def test_a_range_that_ends_5_s_ahead_waits_and_has_no_gap(self) -> None:
+        stream = self.with_open_window()
+        browser = stream.ask(f"to={stream.now_ms() + 5_000}")
+        stream.pass_ms(4_999)
+        stream.publish()
+        self.assertFalse(is_answered(browser))
+        stream.pass_ms(32)
+        self.assertEqual(numbers_and_gaps(browser), ([0, 1, 2], []))
+
+    def test_a_range_that_ends_up_to_a_day_ahead_is_answered_at_once_with_a_gap(self) -> None:
+        stream = self.with_open_window()
+        for ahead_ms in (5_001, 24 * HOUR_MS):
+            browser = stream.ask(f"to={stream.now_ms() + ahead_ms}")
+            self.assertEqual(numbers_and_gaps(browser), ([0], [("pending", 50, 70 + ahead_ms)]))
+
+    def test_a_range_in_the_future_is_pending_as_a_whole(self) -> None:
+        browser = self.with_open_window().ask(f"from={START_MS + 9_000}&to={START_MS + 10_000}&last=1")
+        self.assertEqual(numbers_and_gaps(browser), ([], [("pending", 9_000, 10_000)]))
+
+    def test_only_the_last_answer_with_a_limit_has_the_pending_gap(self) -> None:
+        stream = self.with_open_window()
+        stream.pass_ms(31)
+        stream.publish()
+        query = f"to={START_MS + 60_000}&limit=1"
+        self.assertEqual(numbers_and_gaps(stream.ask(query)), ([0], []))
+        last_answer = stream.ask(f"{query}&from={START_MS + 50}")
+        self.assertEqual(numbers_and_gaps(last_answer), ([1], [("pending", 100, 60_000)]))
+
+    def test_the_pending_gap_is_the_last_line_before_the_totals(self) -> None:
+        browser = self.with_open_window().ask(f"to={START_MS + 60_000}", Accept="application/x-ndjson")
+        _batch, gap, _totals = map(json.loads, browser.heard().body.splitlines())
+        self.assertEqual(gap["gap"]["reason"], "pending")
+
+    def test_too_many_requests_for_the_future_get_a_gap_and_the_present_still_waits(self) -> None:
+        stream = self.with_open_window()
+        ahead = f"to={stream.now_ms() + 1_000}"
+        waiting = [stream.ask(ahead) for _ in range(MAX_WAITING_AHEAD)]
+        self.assertEqual(numbers_and_gaps(stream.ask(ahead)), ([0], [("pending", 50, 1_070)]))
+        present = stream.ask(f"to={stream.now_ms()}")
+        self.assertFalse(any(map(is_answered, [*waiting, present])))
+        stream.pass_ms(1_100)
+        self.assertEqual(numbers_and_gaps(present), ([0, 1], []))
+        self.assertFalse(is_answered(stream.ask(f"to={stream.now_ms() + 1_000}")))
+
+    def test_a_stop_with_a_shared_log_ends_only_the_waits_for_the_future(self) -> None:
+        stream = self.with_open_window()
+        present = stream.ask(f"to={stream.now_ms()}")
+        future = stream.ask(f"to={stream.now_ms() + 1_000}")
+        stream.around.open_ranges.shorten_waits(is_log_shared=True)
+        stream.pass_ms(0)
+        self.assertFalse(is_answered(present))
+        self.assertEqual(numbers_and_gaps(future), ([0], [("pending", 50, 1_070)]))
+
+    def test_a_range_from_before_the_log_begins_with_a_restart_gap(self) -> None:
+        stream = self.with_open_window()
+        self.assertEqual(numbers_and_gaps(stream.ask(f"from={START_MS - 900}")), ([0], [("restart", -900, 0)]))
+        earlier = stream.ask(f"from={START_MS - 900}&to={START_MS - 400}")
+        self.assertEqual(numbers_and_gaps(earlier), ([], [("restart", -900, -400)]))
+        for query in ("", "from=0", f"from={START_MS}"):
+            self.assertEqual(numbers_and_gaps(stream.ask(query)), ([0], []), query)
+
+    def test_the_restart_gap_of_an_empty_log_ends_before_the_windows_that_wait(self) -> None:
+        stream = self.stream(is_on_disk=True)
+        stream.disk.delay_s = lambda: 60
+        stream.publish()
+        stream.pass_ms(500)
+        self.assertEqual(numbers_and_gaps(stream.ask(f"from={START_MS - 900}")), ([], [("restart", -900, 0)]))
+
     def test_ranges_that_are_complete_or_end_later_do_not_wait(self) -> None:
         stream = self.with_open_window()
-        for query in (f"to={START_MS + 50}", "", f"to={stream.now_ms() + 251}"):
-            self.assertEqual(answered_numbers(stream.ask(query)), [0], query)
+        for query in (f"to={START_MS + 50}", "", f"to={stream.now_ms() + 24 * HOUR_MS + 1}"):
+            self.assertEqual(numbers_and_gaps(stream.ask(query)), ([0], []), query)
 
     def test_a_range_that_ends_250_ms_ahead_waits_for_its_last_window(self) -> None:
         stream = self.with_open_window()
@@ -215,7 +293,7 @@ class HttpTests(StreamCase):
         to_ms = stream.now_ms()
         stream.step_ms = -HOUR_MS
         browser = stream.ask(f"to={to_ms}")
-        stream.pass_ms(250 + 50 + STORE_TIMEOUT_S * 1000 + 1)
+        stream.pass_ms(50 + STORE_TIMEOUT_S * 1000 + 1)
         self.assertEqual(answered_numbers(browser), [0])
 
     def test_a_sleeping_coalescer_causes_no_wait_and_no_window(self) -> None:
@@ -246,14 +324,14 @@ class HttpTests(StreamCase):
         stream.pass_ms(20)
         self.assertEqual(answered_numbers(browser), [0, 1])
 
-    def test_a_stalled_log_answers_after_the_timeout_with_what_it_has(self) -> None:
+    def test_a_stalled_log_answers_after_the_timeout_with_what_it_has_and_a_gap(self) -> None:
         stream = self.with_open_window(is_on_disk=True)
         stream.disk.delay_s = lambda: 60
         browser = stream.ask(f"to={stream.now_ms()}")
         stream.pass_ms(50 + STORE_TIMEOUT_S * 1000 - 1)
         self.assertFalse(is_answered(browser))
         stream.pass_ms(2)
-        self.assertEqual(answered_numbers(browser), [0])
+        self.assertEqual(numbers_and_gaps(browser), ([0], [("pending", 50, 70)]))
 
     def test_waiting_requests_do_not_delay_a_complete_range(self) -> None:
         stream = self.with_open_window(is_on_disk=True)
@@ -321,6 +399,24 @@ class WebSocketTests(StreamCase):
         messages = client.heard()
         self.assertEqual((history_numbers(messages), messages[-1]["type"]), ([], "history_end"))
 
+    def test_a_history_has_a_gap_before_the_log_and_one_for_a_stall(self) -> None:
+        stream = self.with_open_window(is_on_disk=True)
+        stream.disk.delay_s = lambda: 60
+        client = stream.client()
+        client.tell(type="history", from_ms=START_MS - 900, to_ms=stream.now_ms())
+        stream.pass_ms(50 + STORE_TIMEOUT_S * 1000 + 1)
+        first_gap, batch, last_gap = (message for message in client.heard() if message.get("history"))
+        self.assertEqual(gaps_of({"gaps": [first_gap, last_gap]}), [("restart", -900, 0), ("pending", 50, 70)])
+        self.assertEqual(history_numbers([batch]), [0])
+
+    def test_a_history_that_ends_far_ahead_has_its_gap_at_once(self) -> None:
+        stream = self.with_open_window()
+        client = stream.client()
+        client.tell(type="history", from_ms=0, to_ms=START_MS + 60_000)
+        stream.pass_ms(1)
+        _batch, gap, end = client.heard()
+        self.assertEqual((gaps_of({"gaps": [gap]}), end["type"]), ([("pending", 50, 60_000)], "history_end"))
+
     def test_a_waiting_history_can_be_cancelled(self) -> None:
         stream = self.with_open_window()
         client = stream.client()
@@ -333,22 +429,26 @@ class WebSocketTests(StreamCase):
 
 
 class PollingTests(SynchronousTestCase):
-    """A client requests adjacent ranges that end now by its own clock, while events arrive in bursts and pauses."""
+    """A client requests adjacent ranges that end now by its own clock, while events arrive in bursts and pauses.
+
+    After a ``pending`` gap, it continues at the start of the gap.
+    """
 
     def poll(self, stream: Stream, chance: random.Random) -> list[int]:
         """Return the numbers that a client receives, by HTTP or WebSocket."""
         client = stream.client()
         received: list[int] = []
-        ahead_ms = chance.choice([0, 5, 250, -250, chance.randint(-250, 250)])
-        from_ms = START_MS - 250
+        ahead_ms = chance.choice([0, 5, 250, -250, 5_000, 8_000, chance.randint(-2_000, 2_000)])
+        from_ms = START_MS - 2_000
         for polls_left in reversed(range(25)):
-            stream.pass_ms(chance.choice([1, 10, 100, 1_500]) * chance.random() if polls_left else 10_000)
-            to_ms = stream.now_ms() + ahead_ms
+            stream.pass_ms(chance.choice([1, 10, 100, 1_500]) * chance.random() if polls_left else 20_000)
+            to_ms = max(from_ms, stream.now_ms() + ahead_ms)
             if chance.random() < 0.5:
                 browser = stream.ask(f"from={from_ms}&to={to_ms}")
                 while not is_answered(browser):
                     stream.pass_ms(5)
-                received += answered_numbers(browser)
+                answered, gaps = numbers_and_gaps(browser)
+                received += answered
             else:
                 client.tell(type="history", from_ms=from_ms, to_ms=to_ms)
                 messages = client.heard()
@@ -356,7 +456,8 @@ class PollingTests(SynchronousTestCase):
                     stream.pass_ms(5)
                     messages += client.heard()
                 received += history_numbers(messages)
-            from_ms = to_ms
+                gaps = gaps_of({"gaps": [each for each in messages if each["type"] == "gap" and each.get("history")]})
+            from_ms = next((START_MS + start_ms for reason, start_ms, _ in gaps if reason == "pending"), to_ms)
         return received
 
     def check(self, seed: int, directory: Path | None) -> None:
@@ -364,8 +465,8 @@ class PollingTests(SynchronousTestCase):
         with ExitStack() as stack:
             stream = Stream(chance.choice([10, 50, 250, 1_000, chance.randint(10, 1_000)]), directory)
             stack.callback(stream.close)
-            # A window can wait for the previous commit and for its own. Together they stay below the timeout.
-            max_delay_s = chance.choice([0, 0.02, 0.9])
+            # A window can wait for the previous commit and for its own. With the last value, that exceeds the timeout.
+            max_delay_s = chance.choice([0, 0.02, 0.9, 3])
             stream.disk.delay_s = lambda: chance.uniform(0, max_delay_s)
             at_s = 0.0
             while at_s < 6:

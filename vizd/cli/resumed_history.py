@@ -23,11 +23,11 @@ async def resumed_history(
 
     :raises DaemonError: a request has failed before it has advanced, or in a way that is not retryable.
     """
-    # Further requests end where the log ends now. Otherwise a slow reader would never reach the end.
-    stats = await api.stats()
-    end_ms = stats["newest_event_ms"] or 0
-    if to_ms is not None:
-        end_ms = min(end_ms, to_ms)
+    end_ms = to_ms
+    if end_ms is None:
+        # Further requests end where the log ends now. Otherwise a slow reader would never reach the end.
+        stats = await api.stats()
+        end_ms = stats["newest_event_ms"] or 0
     progress = _Progress(from_ms or 0, end_ms, limit)
     items = api.history(from_ms=from_ms, to_ms=to_ms, **filter_lists, limit=limit)
     while True:
@@ -89,7 +89,7 @@ async def _remaining_items(
                 next_from = item["window_start"]
             else:
                 yield item
-    # The daemon reports what it has trimmed. But after a restart without its log, it does not know what is missing.
+    # A daemon of version 1.5 reports no gap for what it has lost in a restart.
     if totals.pop("outside", None) and progress.reached_ms < to_ms:
         times = {"from_ms": progress.reached_ms, "to_ms": to_ms}
         yield {"gap": times | {"windows": None, "events": None, "reason": "restart"}}

@@ -6,11 +6,8 @@ stand still after a step back until the wall clock has caught up, and a step ahe
 A suspend of the machine is no such step. The monotonic clock that the caller passes has to include it.
 """
 
-__all__ = ["MAX_CLIENT_AHEAD_MS", "MAX_CORRECTION_MS", "SLOWDOWN_DIVISOR", "STEP_FOLLOWED_AFTER_MS", "LogClock"]
+__all__ = ["MAX_CORRECTION_MS", "SLOWDOWN_DIVISOR", "STEP_FOLLOWED_AFTER_MS", "LogClock"]
 
-MAX_CLIENT_AHEAD_MS = 250
-"""The end of a client's time range counts as the present if it is at most this far ahead of the log. That is more than
-synchronized clocks differ, and little enough to wait for."""
 MAX_CORRECTION_MS = 1_000
 """Up to this difference from the log, the wall clock is only being corrected, and the log follows without waiting."""
 STEP_FOLLOWED_AFTER_MS = 60_000

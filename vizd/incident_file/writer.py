@@ -69,7 +69,7 @@ class IncidentWriter:
 
         :param url: the address of the daemon.
         :param from_ms: the start of the first window.
-        :param to_ms: the requested end; ``None``: until the export.
+        :param to_ms: the requested end, or the start of its part that was not final; ``None``: until the export.
         :param at_ms: the time of the export.
         :param state_is_truncated: the state lacks events.
         :param unknown: the nodes without an open stream at ``from_ms``.

@@ -29,7 +29,9 @@ __all__ = [
 Event = dict[str, Any]
 """One event. ``docs/reference/events.md`` has the fields of each type."""
 GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
-"""The values of ``Gap.reason``. The section "Gaps" of ``docs/reference/websocket.md`` explains each of them."""
+"""The values of ``Gap.reason`` in a live stream. ``docs/reference/websocket.md``, "Gaps", explains them."""
+_HISTORY_GAP_REASONS = ("pending",)
+"""The further values in a history."""
 _InHistory = Annotated[bool, IF_SET, "part of a requested history, not of the live stream"]
 
 
@@ -98,7 +100,11 @@ class Gap(_Message, tag="gap", frozen=True, kw_only=True):
     to_ms: Annotated[Ms | None, "the end of the gap; null if this is not known"] = None
     windows: Annotated[int | None, "the number of missing windows, whatever the filter; null if not known"] = None
     events: Annotated[int | None, "the number of events in these windows; null if not known"] = None
-    reason: Annotated[str, GAP_REASONS, "why the client does not receive them"]
+    reason: Annotated[
+        str,
+        GAP_REASONS + _HISTORY_GAP_REASONS,
+        "why the client does not receive them; `pending`: this end of a history is not final, so ask for it again",
+    ]
     position: Annotated[PositionText | None, IF_SET, "where the stream continues"] = None
     history: _InHistory = False
 

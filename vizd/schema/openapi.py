@@ -98,6 +98,7 @@ class Operation:
     :ivar summary: what the answer contains, in one line.
     :ivar schemas: the schemas that it adds to the document, by name.
     :ivar content: the answer by media type; ``None``: it is JSON, with the first of ``schemas``.
+    :ivar headers: the headers of the answer that are particular to this path, by name.
     :ivar refusals: its own error statuses. Those for ``access`` and for invalid parameters are added.
     :ivar fails_when: only for a health check: when it sends its usual answer with the status 503.
     """
@@ -108,6 +109,7 @@ class Operation:
     parameters: Sequence[Parameter[Any]] = ()
     schemas: Mapping[str, Schema] = field(default_factory=dict)
     content: Mapping[str, Mapping[str, Schema]] | None = None
+    headers: dict[str, Any] | None = None
     refusals: Sequence[int] = ()
     access: Access = Access.PROTECTED
     fails_when: str | None = None
@@ -170,6 +172,8 @@ def _describe_responses(operation: Operation) -> dict[str, Any]:
         answer_schema = next(iter(operation.schemas))
         content = {"application/json": {"schema": ref(answer_schema)}}
     responses: dict[str, Any] = {"200": {"description": operation.summary, "content": content}}
+    if operation.headers:
+        responses["200"]["headers"] = operation.headers
     for status in _error_statuses(operation):
         responses[str(status)] = {"$ref": f"#/components/responses/{_ERRORS[status].name}"}
     if operation.fails_when:

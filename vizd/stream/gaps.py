@@ -5,7 +5,7 @@ from typing import Any, Literal, NamedTuple
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Position
 
-__all__ = ["Skip", "SkipReason", "gap_fields", "restart_gap", "skipped_gap", "trimmed_gap"]
+__all__ = ["Skip", "SkipReason", "gap_fields", "pending_gap", "restart_gap", "skipped_gap", "start_gap", "trimmed_gap"]
 
 SkipReason = Literal["slow", "trimmed", "budget", "paused", "corrupt"]
 """Why a live stream skips windows. ``docs/reference/websocket.md``, "Gaps", explains each reason."""
@@ -63,6 +63,34 @@ def trimmed_gap(log: ILog, from_ms: int, to_ms: int | None) -> Gap | None:
     if to_ms is not None:
         gap_end_ms = min(gap_end_ms, to_ms)
     return Gap(from_ms, gap_end_ms, windows=None, events=None, reason="trimmed")
+
+
+def start_gap(log: ILog, from_ms: int, to_ms: int | None, now_ms: int) -> Gap | None:
+    """Return the gap for the part of a history that is before the log; ``None``: it has no such part.
+
+    :param to_ms: the end of the range; ``None``: the head.
+    """
+    was_trimmed = log.oldest.end_ms is not None
+    if was_trimmed:
+        return trimmed_gap(log, from_ms, to_ms)
+
+    gap_end_ms = log.next_start_ms(now_ms) if log.oldest_start_ms is None else log.oldest_start_ms
+    if to_ms is not None:
+        gap_end_ms = min(gap_end_ms, to_ms)
+    # 0 is no time at which the client has stopped reading: it asks for the whole log.
+    if not 0 < from_ms < gap_end_ms:
+        return None
+    return Gap(from_ms, gap_end_ms, windows=None, events=None, reason="restart")
+
+
+def pending_gap(from_ms: int | None, to_ms: int | None, pending_from_ms: int | None) -> Gap | None:
+    """Return the gap for the end of a history that is not final; ``None``: it has none. No window in it may be sent.
+
+    :param pending_from_ms: the log can still get windows that start at or after this time; ``None``: not in this range.
+    """
+    if to_ms is None or pending_from_ms is None or from_ms == to_ms:
+        return None
+    return Gap(max(from_ms or 0, pending_from_ms), to_ms, windows=None, events=None, reason="pending")
 
 
 def restart_gap(log: ILog) -> Gap:

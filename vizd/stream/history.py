@@ -17,7 +17,7 @@ from vizd.eventlog.window import Gap, Page, PageLimits, Position, WindowContents
 from vizd.messages import websocket as messages
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, SelectedEvents, make_batch, make_message, select_from_windows
-from vizd.stream.gaps import gap_fields, trimmed_gap
+from vizd.stream.gaps import gap_fields, pending_gap, start_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
@@ -70,8 +70,8 @@ class _FirstBatch(NamedTuple):
 class HistoryCursor:
     """One requested history, with the filter as it was at the time of the request, and the log as it is at ``start``.
 
-    It sends a gap if the start of the range was trimmed, then the state if requested, then one batch for each window
-    with events that pass the filter, and at last ``history_end``.
+    It sends a gap if the range starts before the log, then the state if requested, then one batch for each window with
+    events that pass the filter, then a gap if the end of the range is not final, and at last ``history_end``.
 
     :ivar ended: ``history_end`` was made.
     """
@@ -88,7 +88,8 @@ class HistoryCursor:
         state_request: StateRequest = StateRequest.NONE,
         wall_ms: int = 0,
         *,
-        is_open: bool = False,
+        must_wait: bool = False,
+        find_pending: Callable[[int], int | None] = lambda _: None,
     ) -> None:
         """
         :param from_ms: the history has the windows that start at or after this time, and before ``to_ms``.
@@ -96,7 +97,8 @@ class HistoryCursor:
             reads.
         :param state_request: how much of the state is sent first.
         :param wall_ms: the time of the request, in milliseconds since the Unix epoch.
-        :param is_open: the log may still lack windows of the range, so the cursor begins with a ``RangeWait``.
+        :param must_wait: the log will soon get further windows of the range, so the cursor begins with a ``RangeWait``.
+        :param find_pending: is called with ``to_ms`` at the start; returns the ``pending_from_ms`` of ``pending_gap``.
         """
         self._log = log
         self._frames = frames
@@ -110,15 +112,17 @@ class HistoryCursor:
         self._log_from_ms = log_from_ms(log, wall_ms)
         self._position = log.head
         self._stop = log.head
+        self._find_pending = find_pending
         self._gap: Gap | None = None
+        self._pending_gap: Gap | None = None
         self._parts: deque[SelectedEvents] = deque()
         self._snapshot: Snapshot | None = None
         self._first_batch: _FirstBatch | None = None
         self._batch_count = 0
         self._event_count = 0
         self.ended = False
-        self._is_waiting = is_open
-        if not is_open:
+        self._is_waiting = must_wait
+        if not must_wait:
             self.start()
 
     def start(self) -> None:
@@ -127,8 +131,10 @@ class HistoryCursor:
         self._is_waiting = False
         self._log_from_ms = log_from_ms(log, self._wall_ms)
         self._position = log.position_before_ms(self._from_ms)
-        self._stop = log.position_before_ms(self._to_ms)
-        self._gap = trimmed_gap(log, self._from_ms, self._to_ms)
+        self._pending_gap = pending_gap(self._from_ms, self._to_ms, self._find_pending(self._to_ms))
+        final_to_ms = self._pending_gap.from_ms if self._pending_gap else self._to_ms
+        self._stop = end_of_range(log, final_to_ms)
+        self._gap = start_gap(log, self._from_ms, final_to_ms, self._wall_ms)
         if self._state_request is not StateRequest.NONE:
             self._snapshot = Snapshot(
                 self._position, self._filter, self._state_request, self._encoder, self._frames, in_history=True
@@ -186,9 +192,8 @@ class HistoryCursor:
         if self.due_in_ms(now_ms) != 0:
             return None
         if self._gap:
-            message = messages.Gap(**gap_fields(self._gap), history=True)
-            self._gap = None
-            return make_message(message, self._encoder)
+            gap, self._gap = self._gap, None
+            return self._gap_frame(gap)
         if self._snapshot:
             frame = self._snapshot.pull()
             if self._snapshot.ended:
@@ -196,7 +201,13 @@ class HistoryCursor:
             return frame
         if self._parts:
             return self._pull_batch(now_ms)
+        if self._pending_gap:
+            gap, self._pending_gap = self._pending_gap, None
+            return self._gap_frame(gap)
         return self.end(cancelled=False)
+
+    def _gap_frame(self, gap: Gap) -> Frame:
+        return make_message(messages.Gap(**gap_fields(gap), history=True), self._encoder)
 
     def _pull_batch(self, now_ms: float) -> Frame:
         part = self._parts.popleft()

@@ -58,21 +58,24 @@ class Session:
         live: ICursor,
         updates: ClientUpdates | None = None,
         history_refusal: Callable[[], str | None] = lambda: None,
-        request_missing_windows: Callable[[int], bool] = lambda _: False,
+        must_wait: Callable[[int], bool] = lambda _: False,
+        find_pending: Callable[[int], int | None] = lambda _: None,
         on_unknown_keys: Callable[[str, list[str]], None] = lambda *_: None,
     ) -> None:
         """
         :param live: the cursor of the live stream.
         :param updates: ``None``: the client has requested neither findings nor incidents.
         :param history_refusal: returns why the daemon accepts no history now; ``None``: it accepts one.
-        :param request_missing_windows: is called with the end of a history; returns whether that has to wait for them.
+        :param must_wait: is called with the end of a history; returns whether that has to wait for its newest windows.
+        :param find_pending: as for ``HistoryCursor``.
         :param on_unknown_keys: as for ``parse_message``.
         """
         self._updates = updates
         self._log = log
         self._frames = frames
         self._history_refusal = history_refusal
-        self._request_missing_windows = request_missing_windows
+        self._must_wait = must_wait
+        self._find_pending = find_pending
         self._on_unknown_keys = on_unknown_keys
         self._encoder = encoder
         self._live = live
@@ -160,7 +163,8 @@ class Session:
             speed=message.speed,
             state_request=state_request,
             wall_ms=wall_ms,
-            is_open=self._request_missing_windows(int(message.to_ms)),
+            must_wait=self._must_wait(int(message.to_ms)),
+            find_pending=self._find_pending,
         )
 
     def cancel_history(self) -> None:

@@ -194,7 +194,7 @@ class Endpoint(Resource):
             raise
         if origin is not None:
             request.setHeader(b"Access-Control-Allow-Origin", origin.encode("latin-1"))
-            request.setHeader(b"Access-Control-Expose-Headers", b"retry-after, content-disposition")
+            request.setHeader(b"Access-Control-Expose-Headers", b"retry-after, content-disposition, vizd-pending-from")
             # A sign-in proxy needs the user's cookies. Only a site that the operator has named may use them.
             if self._admission.lists_origin(origin):
                 request.setHeader(b"Access-Control-Allow-Credentials", b"true")

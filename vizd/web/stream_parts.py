@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.open_range import OpenRange
 from vizd.messages.websocket import FileInfo
 from vizd.schema.schema import MS, nullable, object_with
 from vizd.state.newest.projection import Projection
@@ -98,7 +99,7 @@ def create_stream_parts(
     max_clients: int,
     reactor_limit: Callable[[], float] = lambda: math.inf,
     is_overloaded: Callable[[], bool] = lambda: False,
-    request_missing_windows: Callable[[int], bool] = lambda _: False,
+    request_missing_windows: Callable[[int], OpenRange | None] = lambda _: None,
     file: FileInfo | None = None,
     allows_compression: bool = True,
 ) -> StreamParts:
@@ -118,7 +119,7 @@ def create_stream_parts(
         log=log,
         frames=frames,
         conflated_streams=ConflatedStreams(conflation_source),
-        open_ranges=OpenRanges(log, request_missing_windows, reactor, wall_ms, coalesce_ms),
+        open_ranges=OpenRanges(log, request_missing_windows, reactor, coalesce_ms),
         read_slots=ReadSlots(),
         read_scheduler=read_scheduler,
         past_states=past_states,

@@ -269,8 +269,20 @@ test("a gap that both directions report is one row, and the start of the log is 
 test("the time before a restart of the log is a gap between the rows", () => {
   const log = new LogRows(0);
   log.addNewer(answer([batch(100, 1)]));
-  log.addNewer({ ...answer([batch(900, 2)]), log_from_ms: 800 });
+  log.addNewer(answer([batch(900, 2)], [{ reason: "restart", from_ms: 150, to_ms: 800, events: null }]));
   assert.deepEqual(shardsOf(log), [1, "gap of null", 2]);
+});
+
+test("the time before the first start of the log is no gap", () => {
+  const log = new LogRows(10);
+  log.addNewer(answer([batch(100, 1)], [{ reason: "restart", from_ms: 10, to_ms: 100, events: null }]));
+  assert.deepEqual(shardsOf(log), [1]);
+});
+
+test("the end of a range that is not final is no gap, and is requested again", () => {
+  const log = new LogRows(900);
+  log.addOlder(answer([batch(100, 1)], [{ reason: "pending", from_ms: 500, to_ms: 900, events: null }]));
+  assert.deepEqual([shardsOf(log), log.newerFrom], [[1], 500]);
 });
 
 test("the command of a live view follows, and has no password", () => {

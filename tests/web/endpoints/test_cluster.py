@@ -5,7 +5,8 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.events.decoded import elected, window_event
+from tests.support.eventlog.drafts import draft
+from tests.support.events.decoded import elected, memory_log, window_event
 from tests.support.folds.folded_cluster import START_MS, FoldedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Browser
@@ -18,11 +19,20 @@ from vizd.web.site import Root
 
 class ClusterTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.folded, self.clock = FoldedCluster(), Clock()
+        self.clock = Clock()
+        self.start_log()
+
+    def start_log(self, epoch: bytes = b"original") -> None:
+        """Serve a new log, as after a restart without a stored one."""
+        self.folded = FoldedCluster()
+        log = memory_log()
+        log.epoch = epoch
+        log.append(draft(0))
         self.root = Root(Admission())
         endpoint = ClusterEndpoint(
             some_parts(
                 Admission(),
+                log=log,
                 statuses=self.folded.cluster.statuses,
                 status_history=self.folded.cluster.history,
                 read_scheduler=ReadScheduler(self.clock),
@@ -42,7 +52,7 @@ class ClusterTests(SynchronousTestCase):
         return [(each.get("node", each.get("shard")), each["state"]) for each in self.get(query)["statuses"]]
 
     def test_an_empty_log_has_no_statuses(self) -> None:
-        self.assertEqual(self.get(), {"change": 0, "statuses": []})
+        self.assertEqual(self.get()["statuses"], [])
 
     def test_the_answer_contains_nodes_and_shards(self) -> None:
         self.folded.connect(1)
@@ -79,8 +89,16 @@ class ClusterTests(SynchronousTestCase):
         self.assertEqual(self.states(f"after={change + 2}"), [])
 
     def test_after_a_change_of_another_log_all_statuses_are_returned(self) -> None:
+        self.folded.connect(1)
+        old_change = self.get()["change"]
+        self.start_log(epoch=b"replaced")
         self.folded.connect(1, 2)
-        self.assertEqual(self.states("after=1000"), [(1, "connected"), (2, "connected")])
+        self.assertEqual(self.states(f"after={old_change}"), [(1, "connected"), (2, "connected")])
+        self.assertTrue(self.get(f"after={old_change}")["truncated"])
+
+    def test_a_change_is_exact_in_javascript(self) -> None:
+        self.start_log(epoch=b"\xff" * 8)
+        self.assertEqual(self.get()["change"], 2**52 - 1)
 
     def test_many_statuses_are_sent_in_slices(self) -> None:
         self.folded.happen([window_event("Swim.Alive", node=node) for node in range(1, 1_001)], mark(1, events=1_000))

@@ -123,10 +123,11 @@ class HistoryEndpointTests(SynchronousTestCase):
             {name: count for name, count in first["summary"].items() if count}, {"wal_count": 1, "swim_count": 1}
         )
 
-    def test_a_range_from_before_the_log_has_no_gap_but_says_where_the_log_begins(self) -> None:
+    def test_a_range_from_before_the_log_has_a_gap_and_says_where_the_log_begins(self) -> None:
         self.fill()
         said = self.get("from=10&to=1100").json
-        self.assertEqual((said["gaps"], said["log_from_ms"], said["total_events"]), ([], 1_000, 2))
+        gap = {"from_ms": 10, "to_ms": 1_000, "windows": None, "events": None, "reason": "restart"}
+        self.assertEqual((said["gaps"], said["log_from_ms"], said["total_events"]), ([gap], 1_000, 2))
 
     def test_last_gives_the_newest_whole_windows_and_where_the_older_ones_end(self) -> None:
         self.fill()

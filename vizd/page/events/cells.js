@@ -5,7 +5,7 @@ import { formatBytes, formatCount, formatMs, isKnown, plural } from "../text/num
 import { kindName } from "./kinds.js";
 
 /** Why a part of the log is missing, by the `reason` of its gap. */
-const GAP_REASONS = { corrupt: "are damaged", trimmed: "were deleted" };
+const GAP_REASONS = { corrupt: "are damaged", restart: "were lost in a restart", trimmed: "were deleted" };
 
 /**
  * `{node, shard, type, kind, sentence, others, isWarning}` of the row of an event. `node` is the one that filters select

@@ -27,17 +27,18 @@ export class LogRows {
 
   /** Add the answer to the request with `olderTo`. */
   addOlder(/** @type {HistoryPage} */ answer) {
-    this.#join(rowsOfAnswer(answer), this.rows);
+    // The end of the range is not stored yet. The requests for newer rows ask for it again.
+    const pending = answer.gaps.find((gap) => gap.reason === "pending");
+    if (pending) this.newerFrom = Math.min(this.newerFrom, pending.from_ms);
+    const gaps = answer.gaps.filter((gap) => gap !== pending);
+    this.#join(rowsOfAnswer({ ...answer, gaps }), this.rows);
     this.olderTo = answer.next_to;
     this.logFrom = answer.log_from_ms;
   }
 
   /** Add the answer to the request with `newerFrom`. */
   addNewer(/** @type {HistoryPage} */ answer) {
-    // After a restart, a log in memory begins anew, and has no gap for what it has lost.
-    const hasRestarted = answer.log_from_ms > this.newerFrom && !answer.gaps.length;
-    const lost = { reason: "trimmed", from_ms: this.newerFrom, to_ms: answer.log_from_ms, events: null };
-    const newer = rowsOfAnswer(hasRestarted ? { ...answer, gaps: [lost] } : answer);
+    const newer = rowsOfAnswer(answer);
     this.#join(this.rows, newer);
     this.isAtEnd = answer.next_from === null;
     this.newerFrom = answer.next_from ?? Math.max(this.newerFrom, newer.at(-1)?.end ?? 0);
@@ -55,7 +56,7 @@ export class LogRows {
       this.rows = [...older, ...newer];
     }
     // Nothing is missing between rows here: this is the start of the log.
-    if (this.rows[0]?.gap?.reason === "trimmed") this.rows.shift();
+    if (["trimmed", "restart"].includes(this.rows[0]?.gap?.reason)) this.rows.shift();
   }
 
   /** Drop the windows that are far from the row at `index`. They can be requested again. */

@@ -20,8 +20,6 @@ const LEADERSHIP = new Set(["LeaderElected", "StepDown"]);
 /** An election that is reported within this time is listed at the time of its status, in the order of the statuses. */
 const LATE_MS = 2_000;
 const REFRESH_MS = 3_000;
-/** While live, the range reaches this far beyond the shown time, because the daemon's clock can be ahead. */
-const LIVE_AHEAD_MS = 1_000;
 /** In the past, the events of this further time are loaded, so that the lines follow playback and dragging at once. */
 const PAST_AHEAD_MS = MINUTE_MS;
 
@@ -75,13 +73,15 @@ export class ShardStory {
 
   async #request(id) {
     const { page } = this;
-    const { isLive, at } = page.time;
+    const { isLive, at, now } = page.time;
     const query = { types: "raft,shard", shards: id };
-    const end = Math.ceil(isLive ? at + LIVE_AHEAD_MS : at);
+    // The daemon would wait for an end in the near future, so a range that reaches the present has no end.
+    const end = isLive ? undefined : Math.ceil(at);
     const before = await this.#latest.ask("api/history", { ...query, to: end, last: MAX_EVENTS });
     if (!before) return;
     // Later events have a request of their own, so that many of them cannot displace those before the shown time.
-    const laterQuery = { ...query, from: end, to: end + PAST_AHEAD_MS, limit: MAX_EVENTS };
+    const laterEnd = end + PAST_AHEAD_MS;
+    const laterQuery = { ...query, from: end, to: laterEnd < now ? laterEnd : undefined, limit: MAX_EVENTS };
     const after = isLive ? { batches: [] } : await this.#latest.ask("api/history", laterQuery);
     if (!after) return;
     this.#events = placedEvents([...before.batches, ...after.batches]);

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Page, PageLimits
+from vizd.eventlog.window import Gap, Page, PageLimits
 from vizd.messages import websocket as messages
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
@@ -21,7 +21,7 @@ from vizd.schema.schema import COUNT, STRING, array, integer, nullable, object_w
 from vizd.stream.backward_search import BackwardSearch
 from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
-from vizd.stream.gaps import trimmed_gap
+from vizd.stream.gaps import pending_gap, start_gap
 from vizd.stream.history import PAGE_LIMITS, end_of_range, log_from_ms
 from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.history_formats import IFormat, select_format
@@ -84,7 +84,7 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
                 "description": "a batch, a gap, or the totals at the end",
             },
             "NextFrom": with_description(
-                nullable(integer()), "the `from` of the next request; null: the answer is complete"
+                nullable(integer()), "the `from` of the next request; null: `limit` has left nothing out"
             ),
         },
         # OpenAPI 3.1 cannot describe the items of a sequence, so their schema is in an extension.
@@ -109,16 +109,20 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
         return NOT_DONE_YET
 
     async def _write_answer(self, request: Request, wanted: _Wanted, answer_format: IFormat) -> None:
-        await self.parts.open_ranges.wait_until_complete(wanted.to_ms)
+        open_ranges = self.parts.open_ranges
+        await open_ranges.wait(wanted.to_ms)
+        now_ms = self.parts.now_ms()
         answer = _Answer(
             log=self.parts.log,
             from_ms=wanted.from_ms,
             to_ms=wanted.to_ms,
+            pending=pending_gap(wanted.from_ms, wanted.to_ms, open_ranges.pending_from_ms(wanted.to_ms)),
+            now_ms=now_ms,
             limit=wanted.limit,
             event_filter=wanted.event_filter,
             answer_format=answer_format,
             further_totals={
-                "log_from_ms": log_from_ms(self.parts.log, self.parts.now_ms()),
+                "log_from_ms": log_from_ms(self.parts.log, now_ms),
                 **self.parts.outside_field(wanted.from_ms, wanted.to_ms),
             },
         )
@@ -148,12 +152,15 @@ class _Answer:
         log: ILog,
         from_ms: int | None,
         to_ms: int | None,
+        pending: Gap | None,
+        now_ms: int,
         limit: int | None,
         event_filter: Filter,
         answer_format: IFormat,
         further_totals: dict[str, Any],
     ) -> None:
         """
+        :param pending: the end of the range that is not final.
         :param limit: the maximum number of events, unless the first window has more.
         :param further_totals: further fields for the end of the answer.
         """
@@ -162,8 +169,10 @@ class _Answer:
         self._filter = event_filter
         self._format = answer_format
         self._further_totals = further_totals
-        self._to_ms = to_ms
-        self._end = end_of_range(log, to_ms)
+        self._pending = pending
+        self._now_ms = now_ms
+        self._to_ms = pending.from_ms if pending else to_ms
+        self._end = end_of_range(log, self._to_ms)
         self._start_at(from_ms)
         self._event_count = 0
         self._page_limits = PAGE_LIMITS
@@ -173,7 +182,7 @@ class _Answer:
     def _start_at(self, from_ms: int | None) -> None:
         self._position = self._log.position_before_ms(from_ms or 0)
         # Without ``from``, the client requests whatever the log has, so nothing is missing.
-        self._first_gap = None if from_ms is None else trimmed_gap(self._log, from_ms, self._to_ms)
+        self._first_gap = None if from_ms is None else start_gap(self._log, from_ms, self._to_ms, self._now_ms)
 
     def create_search(self, event_count: int) -> BackwardSearch:
         """Return the search for the newest events of the answer."""
@@ -230,5 +239,7 @@ class _Answer:
 
     def format_end(self) -> bytes:
         """Return the end of the answer."""
+        # If the limit has ended the answer, the end of the range belongs to a later request.
+        last_gap = self._format.format_gap(self._pending) if self._pending and self._next_from is None else b""
         totals = {"total_events": self._event_count, "next_from": self._next_from}
-        return self._format.format_end(totals | self._further_totals)
+        return last_gap + self._format.format_end(totals | self._further_totals)

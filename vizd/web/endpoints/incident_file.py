@@ -15,7 +15,8 @@ from vizd.diagnosis.archive.catalog import BEGIN, END, OUTAGES, PARTS, Entry
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import STRING, string_enum
+from vizd.schema.schema import STRING, integer, string_enum
+from vizd.stream.gaps import pending_gap
 from vizd.stream.history import end_of_range
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import PacedEndpoint
@@ -40,7 +41,15 @@ _PIECE_BYTES = 256 * 1024
 """How much of an archived file is read from disk and sent at a time."""
 _UNSAFE_CHARACTERS = re.compile(r"[^\w.-]+", re.ASCII)
 
-_Write = Callable[[], Coroutine[Any, Any, None]]
+_PENDING_HEADER = "Vizd-Pending-From"
+_HEADERS = {
+    _PENDING_HEADER: {
+        "description": "only if the end of the time span is not final: the file ends at this time, in milliseconds",
+        "schema": integer(minimum=0),
+    }
+}
+
+_Answering = Coroutine[Any, Any, None]
 
 
 def _parse_part(text: str | None) -> str | None:
@@ -71,35 +80,36 @@ class _DownloadEndpoint(PacedEndpoint[DaemonParts]):
     def queue_of(self, request: Request) -> ReadSlots:
         return self.parts.file_slots
 
-    def _send(self, request: Request, name: str, write: _Write, to_ms: int | None = None) -> int:
-        """Answer with a file to download, whose content is written by ``write``.
-
-        :param to_ms: the end of its time span, if the file is made from the log.
-        """
+    def _send(self, request: Request, name: str, write: Callable[[], _Answering]) -> int:
+        """Answer with a file to download, whose content is written by ``write``."""
         request.setHeader(b"Content-Disposition", b'attachment; filename="%s.vizd"' % name.encode())
         if self.start_response(request, b"application/octet-stream"):
-            self.run_response(request, self._write_in_slot(self.queue_of(request), write, to_ms))
+            self.run_response(request, write())
         return NOT_DONE_YET
 
-    async def _write_in_slot(self, slots: ReadSlots, write: _Write, to_ms: int | None) -> None:
-        await self.parts.open_ranges.wait_until_complete(to_ms)
-        # Unlike a history, a file keeps its slot to the end, because it has states and keyframes in memory.
-        async with slots.hold(self.parts.read_scheduler):
-            await write()
-
     async def _write_file(self, request: Request, from_ms: int | None, to_ms: int | None, if_empty: str) -> None:
-        """Write a time span of the log.
+        """Write a time span of the log, as far as it is final.
 
         :param if_empty: the text of the refusal if the span has no events.
         """
-        paced = PacedResponse(request, self.parts.read_scheduler)
-        url = self._daemon_url(request)
-        try:
-            self._check_events(from_ms, to_ms)
-            await write_file(self.parts, paced, from_ms, to_ms, wait=paced.wait_until_ready, url=url)
-        except NoWindows:
-            paced.write(self.send_refusal(request, Refused(410, "gone", if_empty)))
-        paced.finish()
+        open_ranges = self.parts.open_ranges
+        await open_ranges.wait(to_ms)
+        pending = pending_gap(from_ms, to_ms, open_ranges.pending_from_ms(to_ms))
+        if pending:
+            to_ms = pending.from_ms
+            request.setHeader(_PENDING_HEADER, str(to_ms))
+            if_empty = "the daemon has no events of this time span yet, and its end is not final: try again later"
+
+        # Unlike a history, a file keeps its slot to the end, because it has states and keyframes in memory.
+        async with self.parts.file_slots.hold(self.parts.read_scheduler):
+            paced = PacedResponse(request, self.parts.read_scheduler)
+            url = self._daemon_url(request)
+            try:
+                self._check_events(from_ms, to_ms)
+                await write_file(self.parts, paced, from_ms, to_ms, wait=paced.wait_until_ready, url=url)
+            except NoWindows:
+                paced.write(self.send_refusal(request, Refused(410, "gone", if_empty)))
+            paced.finish()
 
     def _daemon_url(self, request: Request) -> str:
         """Return the URL under which the client reaches the daemon."""
@@ -128,13 +138,14 @@ class ExportEndpoint(_DownloadEndpoint):
         summary="A part of the log, as a file that `vizctl open` and `vizctl replay` can read",
         parameters=(FROM, TO),
         content=_CONTENT,
+        headers=_HEADERS,
         refusals=(410, 503),
     )
 
     def get(self, request: Request) -> int:
         from_ms, to_ms = self.query(request).range_ms()
         if_empty = "the daemon has no events of this time span"
-        return self._send(request, "export", partial(self._write_file, request, from_ms, to_ms, if_empty), to_ms)
+        return self._send(request, "export", partial(self._write_file, request, from_ms, to_ms, if_empty))
 
 
 class IncidentFileEndpoint(_DownloadEndpoint):
@@ -149,6 +160,7 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         summary="The time around an incident, as a file that `vizctl open` and `vizctl replay` can read",
         parameters=(ID, _PART),
         content=_CONTENT,
+        headers=_HEADERS,
         refusals=(404, 410, 503),
     )
 
@@ -175,7 +187,10 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         from_ms = max(0, incident.from_ms - MARGIN_MS)
         to_ms = incident.last_ms(MARGIN_MS)
         if_empty = f"the log no longer contains the events of the incident {incident.id}"
-        return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty), to_ms)
+        # The margin has only what has happened so far. It is no reason to wait, or to call the file incomplete.
+        if to_ms is not None and to_ms > self.parts.now_ms():
+            to_ms = None
+        return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty))
 
     def _needs_archive(self, incident: Incident, entry: Entry, wanted_part: str | None) -> bool:
         """Return whether a part is requested, or the archive has more of the incident than the log."""
@@ -188,17 +203,18 @@ class IncidentFileEndpoint(_DownloadEndpoint):
 
     async def _copy_file(self, request: Request, archive: Archive, entry: Entry, part: str) -> None:
         """Write a file of the archive. No file operation runs in the reactor's thread."""
-        paced = PacedResponse(request, self.parts.read_scheduler)
-        try:
-            file = await archive.disk.read(lambda: archive.disk.directory.part_path(entry.name, part).open("rb"))
-        except OSError as why:
-            refusal = report_unreadable(archive, entry, part, why)
-            paced.finish(self.send_refusal(request, refusal))
-            return
-        try:
-            while piece := await archive.disk.read(partial(file.read, _PIECE_BYTES)):
-                paced.write(piece)
-                await paced.wait_until_ready()
-        finally:
-            archive.disk.read(file.close)
-        paced.finish()
+        async with self._archive_slots.hold(self.parts.read_scheduler):
+            paced = PacedResponse(request, self.parts.read_scheduler)
+            try:
+                file = await archive.disk.read(lambda: archive.disk.directory.part_path(entry.name, part).open("rb"))
+            except OSError as why:
+                refusal = report_unreadable(archive, entry, part, why)
+                paced.finish(self.send_refusal(request, refusal))
+                return
+            try:
+                while piece := await archive.disk.read(partial(file.read, _PIECE_BYTES)):
+                    paced.write(piece)
+                    await paced.wait_until_ready()
+            finally:
+                archive.disk.read(file.close)
+            paced.finish()

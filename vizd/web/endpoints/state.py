@@ -40,8 +40,14 @@ _STATUSES_PER_SLICE = 200
 _OMISSIONS_PER_SLICE = 20
 _END_OF_TIME_MS = 2**64
 """The end of a range without ``to``. It is later than any time that a request can name."""
+_FIRST_CHANGE_LIMIT = 2**52
+"""This leaves as many numbers for the changes. Up to 2^53, JavaScript reads a number exactly."""
 
-_AFTER = number("after", "the `change` of an earlier answer: return only later changes, and ignore the range")
+_AFTER = number(
+    "after",
+    "the `change` of an earlier answer: return only later changes, and ignore the range. If it is too old or of another"
+    " log, the answer has all current statuses, and `truncated`",
+)
 _AROUND = replace(
     instant("around"),
     description="with `from`: if shards have changed very often, only their changes near this time and the newest ones",
@@ -71,7 +77,7 @@ class ClusterEndpoint(SlicedEndpoint):
         schemas={
             "Cluster": object_with(
                 {
-                    "change": with_description(COUNT, "the number of the newest change, for `after`"),
+                    "change": with_description(COUNT, "identifies the newest change, for `after`"),
                     "statuses": with_description(
                         array({"oneOf": [ref("NodeStatus"), ref("ShardStatus")]}),
                         "in order: a later item replaces earlier items of the same node or shard",
@@ -89,10 +95,11 @@ class ClusterEndpoint(SlicedEndpoint):
         after = query[_AFTER]
         around_ms = query[_AROUND]
         history = self.parts.status_history
+        first_change = _first_change(self.parts.log.epoch)
         content: Iterable[Sequence[SubjectStatus] | Omission]
         fields: dict[str, Any] = {}
         if after is not None:
-            changes = history.changed_since(after)
+            changes = history.changed_since(after - first_change)
             if changes is None:
                 changes = self.parts.statuses.newest()
                 fields = {"truncated": True}
@@ -105,7 +112,15 @@ class ClusterEndpoint(SlicedEndpoint):
             fields = incomplete_fields(to_ms, history.complete_from_ms)
         else:
             content = [self.parts.statuses.newest()]
-        return with_fields(fields, _cluster_slices(history.change_count, content))
+        return with_fields(fields, _cluster_slices(first_change + history.change_count, content))
+
+
+def _first_change(epoch: bytes) -> int:
+    """Return the ``change`` of a log that has no changes yet.
+
+    Each log counts from another random number, so the ``change`` of one is far outside the numbers of another.
+    """
+    return int.from_bytes(epoch) % _FIRST_CHANGE_LIMIT
 
 
 def _cluster_slices(change: int, content: Iterable[Sequence[SubjectStatus] | Omission]) -> Iterator[bytes]:
