@@ -13,7 +13,8 @@ from bench.invariants.client import Plan
 from bench.invariants.events import Forms
 from bench.invariants.http_history import History, history_is_the_log
 from bench.invariants.log import Log
-from bench.invariants.transcript import Record, read
+from bench.invariants.pollers import Poller
+from bench.invariants.transcript import ID_BYTES, Record, read
 from bench.invariants.validators import violations
 from bench.invariants.walk import Walk
 
@@ -64,6 +65,7 @@ def check(
     oldest: Sequence[tuple[int, int]],
     directory: Path,
     history: History | None,
+    pollers: Sequence[Poller],
     *,
     has_time_limit: bool,
 ) -> Checked:
@@ -73,6 +75,7 @@ def check(
     :param oldest: see ``Log``.
     :param directory: the directory of the transcripts, which have the names of the clients.
     :param history: the answer of ``/api/history``, if it is to be compared, too.
+    :param pollers: they have finished.
     :param has_time_limit: see ``violations``.
     """
     forms = Forms(nodes, list(SUMMARY_NAMES))
@@ -92,6 +95,10 @@ def check(
         kind = f"{plan.kind}, all" if plan.asked.is_open and plan.kind != "reference" else plan.kind
         _add(rows.setdefault(kind, Row(kind)), walk, plan)
         del walk  # It can be as large as the log, so free it before the next one is created.
+    for poller in pollers:
+        if not log.faults:
+            found += [f"{poller.name}: {text}" for text in poller.violations(log)]
+        _add_poller(rows.setdefault("polling", Row("polling")), poller)
     return Checked(found, list(rows.values()), log.stored)
 
 
@@ -106,6 +113,14 @@ def _records(path: Path) -> Iterator[Iterator[Record]]:
 
 _PROMPT = ("reference", "reading")
 _SENT = ("connected", "gap", "position", "history_end", "error", "pong")
+
+
+def _add_poller(row: Row, poller: Poller) -> None:
+    row.clients += 1
+    row.messages += poller.answers
+    row.histories += poller.answers
+    row.past_events += sum(len(window.ids) for window in poller.history.windows) // ID_BYTES
+    row.gaps.update({f"history {reason}": count for reason, count in poller.gaps.items()})
 
 
 def _add(row: Row, walk: Walk, plan: Plan) -> None:

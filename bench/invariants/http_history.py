@@ -11,7 +11,7 @@ from bench.invariants.events import Forms
 from bench.invariants.log import Log
 from bench.invariants.transcript import ID_BYTES
 
-__all__ = ["History", "Window", "history_is_the_log", "read_last_minute"]
+__all__ = ["History", "Window", "history_is_the_log", "read_last_minute", "read_page"]
 
 MINUTE_MS = 60_000
 EVENTS_PER_PAGE = 20_000
@@ -46,17 +46,20 @@ class History:
     faults: list[str] = field(default_factory=list)
 
 
+def read_page(daemon: Daemon, forms: Forms, query: str) -> tuple[_Page, list[Window]]:
+    """Return an answer of ``/api/history``, and its windows."""
+    page = msgspec.json.decode(daemon.get(f"/api/history?{query}"), type=_Page)
+    windows = [Window(batch.window_start, forms.ids_from_json(bytes(batch.events)).tobytes()) for batch in page.batches]
+    return page, windows
+
+
 def read_last_minute(daemon: Daemon, forms: Forms, now_ms: int) -> History:
     """Read the history of a daemon whose publishers have ended."""
     oldest_ms = daemon.stats()["oldest_event_ms"] or 0
     history = History(max(oldest_ms, now_ms - MINUTE_MS))
     from_ms: int | None = history.from_ms
     while from_ms is not None:
-        answer = daemon.get(f"/api/history?from={from_ms}&to={now_ms}&limit={EVENTS_PER_PAGE}")
-        page = msgspec.json.decode(answer, type=_Page)
-        windows = [
-            Window(batch.window_start, forms.ids_from_json(bytes(batch.events)).tobytes()) for batch in page.batches
-        ]
+        page, windows = read_page(daemon, forms, f"from={from_ms}&to={now_ms}&limit={EVENTS_PER_PAGE}")
         history.windows += windows
         if page.gaps:
             history.faults.append(f"the page from {from_ms} has gaps: {page.gaps[:3]}")

@@ -18,6 +18,7 @@ from bench.invariants.faults import Lives
 from bench.invariants.fleet import Fleet
 from bench.invariants.http_history import read_last_minute
 from bench.invariants.kinds import budget_plans, plans, steady_plans
+from bench.invariants.pollers import CLOCK_ERRORS_MS, Poller
 from bench.invariants.publishers import Publishers
 from bench.invariants.shared import SHARED_FAULTS, SharedLives
 
@@ -185,6 +186,7 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
     takes_all = [each for each in planned[1:] if each.asked.is_open]
     parts = [planned[:1], takes_all, [each for each in planned if not each.asked.is_open]]
     fleets: list[Fleet] = []
+    pollers: list[Poller] = []
     try:
         fleets += [
             Fleet(url, part[at :: len(urls)], options.nodes, directory)
@@ -194,15 +196,19 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
         ]
         for fleet in fleets:
             fleet.wait_ready()
+        # A steady run measures the highest rate, at which this process could not read all events four times.
+        if not options.steady:
+            pollers += [Poller(daemon, forms, ahead_ms) for ahead_ms in CLOCK_ERRORS_MS]
         with beside(daemon):
             ran.rss_base_bytes = rss_bytes(daemon.pid)
             _publish(publishers, lives, ran)
         daemon = lives.daemon
         ran.daemon_kills = lives.kills
-        for fleet in fleets:
-            fleet.begin_to_finish()
-        for fleet in fleets:
-            fleet.wait_finished()
+        readers: list[Fleet | Poller] = [*fleets, *pollers]
+        for reader in readers:
+            reader.begin_to_finish()
+        for reader in readers:
+            reader.wait_finished()
         _look(daemon, ran)
         ran.stats = daemon.stats()
         if options.steady:
@@ -214,9 +220,13 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
         publishers.kill()
         for fleet in fleets:
             fleet.kill()
+        for poller in pollers:
+            poller.kill()
         lives.kill()
     began_s = time.monotonic()
-    ran.checked = check(planned, options.nodes, ran.oldest, directory, history, has_time_limit=options.has_time_limit)
+    ran.checked = check(
+        planned, options.nodes, ran.oldest, directory, history, pollers, has_time_limit=options.has_time_limit
+    )
     ran.check_s = time.monotonic() - began_s
     return ran
 
