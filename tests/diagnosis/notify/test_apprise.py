@@ -18,7 +18,6 @@ from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.plugins import ADAPTERS, Pager
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_file import read_receivers
-from vizd.monitoring.log_format import FORMATS
 
 UUID = "ab12cd34-ab12-4c5d-8e9f-0123456789ab"
 LINK = "https://viz.example.com/?incident=node-dead.node-2.113"
@@ -43,10 +42,12 @@ TEAMS_HOST = "default0a1b.2c.environment.api.powerplatform.invalid"
 TEAMS_PATH = "/powerautomate/automations/direct/cu/08/workflows/0a1b2c3d/triggers/manual/paths/invoke"
 TEAMS_QUERY = "api-version=1&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=k7-A_b"
 WEBHOOK_SCHEMES = ("json", "jsons", "form", "forms", "xml", "xmls")
-NOT_SENT = (
-    "has a parameter in its query that is not sent; to send a parameter, write a minus before its name,"
-    " as in ?-token=VALUE"
-)
+PRIORITIES = {
+    "ilert://il1api0123456789abcdef": ("priority", ["HIGH", "LOW", "LOW"]),
+    f"squadcast://{'a' * 40}": ("priority", ["P1", "P3", "P5"]),
+    "pagertree://int_abcdefgh": ("urgency", ["critical", "low", "low"]),
+}
+"""By URL: the field and the option for the priority, and its value for a failure, a warning and an info."""
 
 
 class ServiceCase(SynchronousTestCase):
@@ -109,6 +110,25 @@ class PagerTests(ServiceCase):
             self.assertEqual([post["priority"] for post in posts], ["P1", "P3", "P5"])
             self.assertEqual(self.post(f"{url}?priority=2", OPENING)["priority"], "P2")
 
+    def test_ilert_squadcast_and_pagertree_get_the_priority_of_the_severity(self) -> None:
+        for url, (field, expected) in PRIORITIES.items():
+            posts = [self.post(url, OPENING._replace(kind=kind)) for kind in ("failure", "warning", "info")]
+            self.assertEqual([post[field] for post in posts], expected)
+
+    def test_their_priority_in_the_url_wins(self) -> None:
+        for url, (field, (_, warning, _)) in PRIORITIES.items():
+            self.assertEqual(self.post(f"{url}?{field}={warning}", OPENING)[field], warning)
+
+    def test_neither_their_shared_alert_nor_an_update_gets_a_priority(self) -> None:
+        for url, (field, _) in PRIORITIES.items():
+            self.assertNotIn(field, self.post(f"{url}?dedup=mine", OPENING._replace(kind="warning")))
+            self.assertNotIn(field, self.post(url, OPENING._replace(kind="info", is_update=True)))
+
+    def test_a_status_that_the_service_does_not_read_keeps_no_alert_open(self) -> None:
+        url = f"goalert://h.invalid/{UUID}?status=new"
+        self.assertTrue(self.receiver(url).is_pager)
+        self.assertEqual(self.post(url, CLOSING)["action"], "close")
+
     def test_a_critical_incident_raises_the_priority_of_a_shared_alert_in_opsgenie_only(self) -> None:
         self.assertEqual(self.post(f"jira://{UUID}?alias=mine", OPENING)["alias"], "mine")
         self.assertEqual([request.method for request in self.requests], ["POST"])
@@ -152,36 +172,45 @@ class PagerTests(ServiceCase):
 
 
 class WebhookTests(ServiceCase):
-    def test_a_parameter_that_is_not_sent_gets_a_warning_without_a_part_of_the_url(self) -> None:
-        queries = ("sig=k7", "k7", "k7=", "rto=9&sig=k7", "rto=9;sig=k7", "+sig=a&-sig=b&sig=k7", "host=k7", "path=k7")
+    def requested_path(self, url: str) -> str:
+        receiver = self.receiver(url)
+        self.assertEqual((receiver.warning, receiver.send(OPENING)), (None, None))
+        return str(self.requests[-1].path_url)
+
+    def test_a_parameter_that_apprise_does_not_know_is_sent_as_written(self) -> None:
+        queries = ("sig=k7", "k7", "k7=", "apiKey=A%26b+c%2B", "b=1&a=2&b=3", "a=b;c", "host=k7", "path=k7")
         for scheme, query in product(WEBHOOK_SCHEMES, queries):
-            receiver = self.receiver(f"{scheme}://h.invalid/hook?{query}")
-            self.assertEqual(receiver.warning, f"line 1 ({receiver.service}) {NOT_SENT}", (scheme, query))
-            self.assertIsNone(receiver.send(OPENING))
-            self.assertNotIn("k7", self.requests[-1].url)
+            self.assertEqual(self.requested_path(f"{scheme}://h.invalid/hook?{query}"), f"/hook?{query}")
 
-    def test_the_log_output_does_not_hide_the_example_in_the_warning(self) -> None:
-        warning = self.receiver("jsons://h.invalid/hook?token=k7").warning
-        for format_event in FORMATS.values():
-            self.assertIn(NOT_SENT, format_event({"log_format": "{warning}", "warning": warning}))
+    def test_such_a_parameter_is_sent_beside_those_of_apprise(self) -> None:
+        for scheme, (rest, expected) in product(
+            WEBHOOK_SCHEMES,
+            (
+                ("/hook?rto=9&sig=k7", "/hook?sig=k7"),
+                ("/hook?rto=9;sig=k7", "/hook?sig=k7"),
+                ("/hook?-v=2&sig=k#7", "/hook?sig=k%237&v=2"),
+                ("?sig=k7", "/?sig=k7"),
+            ),
+        ):
+            self.assertEqual(self.requested_path(f"{scheme}://h.invalid{rest}"), expected)
 
-    def test_a_parameter_that_apprise_uses_gets_no_warning(self) -> None:
+    def test_the_options_of_apprise_are_not_sent(self) -> None:
         queries = (
             "",
             "?method=put&verify=no&redirect=yes&rto=9&cto=9&format=html&overflow=split",
             "?emojis=no&store=no&tz=UTC&retry=1&wait=1&optional=no",
             "?user=u&password=p&pass=p&port=81",
             "?Method=put&RTO=9&User=u&PASS=p",
-            "?-a=1&+b=2&:c=3",
-            "?%2Da=1&%2Bb=2&%3Ac=3&%20d=4",
+            "?+b=2&:c=3",
+            "?%2Bb=2&%3Ac=3&%20d=4",
             "?&rto=9;cto=9&",
         )
         for scheme, query in product(WEBHOOK_SCHEMES, queries):
-            self.assertIsNone(self.receiver(f"{scheme}://h.invalid/hook{query}").warning, (scheme, query))
+            self.assertEqual(self.requested_path(f"{scheme}://h.invalid/hook{query}"), "/hook", (scheme, query))
 
     def test_an_option_counts_only_for_the_plugin_that_has_it(self) -> None:
-        self.assertIsNone(self.receiver("form://h.invalid/hook?attach-as=file").warning)
-        self.assertEqual(self.receiver("json://h.invalid/hook?attach-as=file").warning, f"line 1 (JSON) {NOT_SENT}")
+        self.assertEqual(self.requested_path("form://h.invalid/hook?attach-as=file"), "/hook")
+        self.assertEqual(self.requested_path("json://h.invalid/hook?attach-as=file"), "/hook?attach-as=file")
 
     def test_a_token_is_sent_in_the_query_or_in_a_header_as_the_manual_says(self) -> None:
         for scheme in WEBHOOK_SCHEMES:
@@ -196,8 +225,8 @@ class ChatTests(ServiceCase):
         post = self.post("slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7FQ", Message("Title", "Body", "failure"))
         self.assertEqual((post["mrkdwn"], post["attachments"][0]["text"]), (False, "Body"))
 
-    def test_what_follows_a_url_in_its_line_is_not_sent_to_it(self) -> None:
-        for rest in (",", ";", ",slak://A/B/C", ",slack:/A/B/C", ",pager-duty://A@B,", ",https://b.example/A"):
+    def test_a_separator_at_the_end_of_a_line_is_not_sent_to_it(self) -> None:
+        for rest in (",", ";"):
             receiver = self.receiver(f"json://h.invalid/hook{rest}")
             self.assertRegex(receiver.warning, "^line 1 .* is ignored")
             self.assertIsNone(receiver.send(OPENING))

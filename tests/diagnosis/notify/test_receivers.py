@@ -41,6 +41,11 @@ class ReceiverTests(SynchronousTestCase):
         self.addCleanup(webhook.close)
         return webhook
 
+    def error(self, *lines: str) -> str:
+        text = str(self.assertRaises(ValueError, read_receivers, self.file(*lines)))
+        self.assertNotIn(SECRET, text)
+        return text
+
     def test_an_error_names_the_line_and_no_part_of_a_url(self) -> None:
         good = f"json://127.0.0.1/{SECRET}"
         for lines, error in (
@@ -56,9 +61,41 @@ class ReceiverTests(SynchronousTestCase):
             ([good, good], "line 2 repeats line 1"),
             ([f"{good}{each}" for each in range(21)], "more than 20"),
         ):
-            text = str(self.assertRaises(ValueError, read_receivers, self.file(*lines)))
-            self.assertIn(error, text)
-            self.assertNotIn(SECRET, text)
+            self.assertIn(error, self.error(*lines))
+
+    def test_a_url_that_would_not_do_its_job_is_an_error(self) -> None:
+        mail = f"mailtos://user:{SECRET}@example.com"
+        for url, error in (
+            (f"{mail}?to=oncall", "has no valid recipient"),
+            (f"{mail}/oncall?to=a@example.com", "has an invalid recipient"),
+            (f"{mail}?to=a@example.com&cc=oncall", "has an invalid recipient"),
+            (f"twilio://AC{'a' * 32}:{'b' * 32}@15550100001/15550100002/123", "has an invalid recipient"),
+            (f"{mail}?to=a@example.com&TO=b@example.com", "has to= more than once"),
+            (f"{mail}?to=a@example.com&bcc=b@example.com;bcc=c@example.com", "has bcc= more than once"),
+            (f"mmosts://h.invalid/{SECRET}?channel=a&channel=b", "has channel= more than once"),
+            (f"ntfy://{SECRET}", "the public server ntfy.sh"),
+            (f"tgram://123456789:{SECRET}", "has no valid chat"),
+            ("signl4://secret12?status=new", "has status="),
+            ("json://h.invalid/${KEY}", "seems to have a variable"),
+            ("json://h.invalid/$KEY", "seems to have a variable"),
+            *(
+                (f"json://h.invalid/a,{rest}/{SECRET}", "a further URL")
+                for rest in ("slak://A", "slack:/A", "https://b")
+            ),
+        ):
+            self.assertRegex(self.error("# On call", url), f"^line 2 .*{error}")
+
+    def test_what_these_errors_advise_is_accepted(self) -> None:
+        path = self.file(
+            "mailtos://u:p@example.com?to=u@example.com,v@example.com",
+            "ntfy://topic?mode=cloud",
+            "ntfy://host/topic",
+            "json://h.invalid/%24%7BKEY}",
+            "json://h.invalid/a%2Cslak://A",
+            "json://h.invalid/?to=a&to=b",
+            f"pover://{'u' * 30}@{'t' * 30} #Anna",
+        )
+        self.assertEqual([each.warning for each in read_receivers(path)], [None] * 7)
 
     def test_no_log_line_of_a_library_gets_out_at_any_level(self) -> None:
         root = logging.getLogger()
@@ -97,72 +134,59 @@ class ReceiverTests(SynchronousTestCase):
         keys = [Receiver(url, line=1, cluster_name="").key for url in urls]
         self.assertEqual([(each.key, each.warning) for each in receivers], [(key, None) for key in keys])
 
-    def test_a_comment_that_looks_like_a_channel_is_a_warning(self) -> None:
+    def test_a_comment_that_looks_like_a_channel_is_an_error(self) -> None:
         for url in (f"{SLACK}/#ops", f"{SLACK}/ops", f"{SLACK}?to=#ops", "matrixs://u:p@h.example/!abc:h.example"):
-            [receiver] = read_receivers(self.file(f"{url} #{SECRET}"))
-            self.assertEqual(receiver.key, Receiver(url, line=1, cluster_name="").key)
-            self.assertIn("has a comment that looks like a channel", str(receiver.warning))
-            self.assertNotIn(SECRET, str(receiver.warning))
+            self.assertIn("has a comment that looks like a channel", self.error(f"{url} #{SECRET}"))
 
     def test_only_the_last_url_of_a_line_can_lose_a_channel(self) -> None:
-        path = self.file(f"{SLACK}/#a, ntfys://h.example/t #phone", f"{SLACK}/#b, {SLACK}/#c #dev", "#ops")
-        self.assertEqual([bool(each.warning) for each in read_receivers(path)], [False, False, False, True])
+        error = self.error(f"{SLACK}/#a, ntfys://h.example/t #phone", "#ops", f"{SLACK}/#b, {SLACK}/#c #dev")
+        self.assertRegex(error, "^line 3 has a comment")
 
-    def test_each_example_in_that_warning_gives_both_channels(self) -> None:
+    def test_each_example_in_that_error_gives_both_channels(self) -> None:
         for url, expected in (
             (SLACK, ["/#a/#b", "?to=#a,#b"]),
             (SLACK.replace("slack://", "https://hooks.slack.com/services/"), ["?to=#a,#b"]),
             ("mmosts://h.example/token", ["?to=#a,#b"]),
         ):
-            [receiver] = read_receivers(self.file(f"{url} #b"))
-            examples = re.findall(r"\S+#b\b", str(receiver.warning))
+            error = self.error(f"{url} #b")
+            examples = re.findall(r"\S+#b\b", error)
             self.assertEqual(examples, expected)
             self.assertEqual({len(load_plugin(url + example)) for example in examples}, {2})
 
-    def test_that_warning_says_how_to_add_channels_to_a_query(self) -> None:
+    def test_that_error_says_how_to_add_channels_to_a_query(self) -> None:
         url = "mmosts://h.example/token?image=no"
-        [receiver] = read_receivers(self.file(f"{url} #b"))
-        self.assertIn("after another parameter, &to=#a,#b;", str(receiver.warning))
+        error = self.error(f"{url} #b")
+        self.assertIn("after another parameter, &to=#a,#b;", error)
         self.assertEqual(len(load_plugin(f"{url}&to=#a,#b")), 2)
 
-    def test_that_warning_shows_a_list_in_the_parameter_that_the_url_has(self) -> None:
+    def test_that_error_shows_a_list_in_the_parameter_that_the_url_has(self) -> None:
         for url, parameter in (
             (f"{SLACK}?to=#ops", "to"),
             (f"{SLACK}?footer=no;TO=#ops", "to"),
             ("mmosts://h.example/token?channel=#ops", "channel"),
             ("mmosts://h.example/token?image=no&channels=#ops", "channels"),
         ):
-            [receiver] = read_receivers(self.file(f"{url} #b"))
-            self.assertEqual(re.findall(r"\S+#b\b", str(receiver.warning)), [f"{parameter}=#a,#b"])
+            error = self.error(f"{url} #b")
+            self.assertEqual(re.findall(r"\S+#b\b", error), [f"{parameter}=#a,#b"])
             self.assertEqual(len(load_plugin(url.replace("#ops", "#a,#b"))), 2)
 
-    def test_that_warning_shows_no_parameter_that_the_service_ignores(self) -> None:
+    def test_that_error_shows_no_parameter_that_the_service_ignores(self) -> None:
         url = f"{SLACK}?channel=#ops"
-        [receiver] = read_receivers(self.file(f"{url} #b"))
-        self.assertIn("after another parameter, &to=#a,#b;", str(receiver.warning))
+        error = self.error(f"{url} #b")
+        self.assertIn("after another parameter, &to=#a,#b;", error)
         self.assertEqual([len(load_plugin(url + end)) for end in (",#b", "&to=#a,#b")], [1, 2])
 
     def test_a_comment_between_two_kinds_of_line_ends_keeps_its_line(self) -> None:
-        path = self.file(f"json://a/1\r# On call\n{SLACK} #dev")
-        receivers = read_receivers(path)
-        self.assertEqual([(each.line, bool(each.warning)) for each in receivers], [(1, False), (3, True)])
+        self.assertRegex(self.error(f"json://a/1\r# On call\n{SLACK} #dev"), "^line 3 has a comment")
 
     def test_a_probable_mistake_is_a_warning(self) -> None:
         for url, warning in (
             (f"mailtos://user:{SECRET}@example.com", "its mail goes to the sender's address"),
-            (f"mailtos://user:{SECRET}@example.com?to=oncall", "has no valid recipient"),
-            (f"mailtos://user:{SECRET}@example.com/oncall?to=a@example.com", "that is no mail address"),
-            (f"ntfy://{SECRET}", "the public server ntfy.sh"),
-            (f"tgram://123456789:{SECRET}", "has no valid chat"),
-            ("json://h.invalid/${KEY}", "seems to have a variable"),
-            ("json://h.invalid/$KEY", "seems to have a variable"),
             (f"json://h.invalid/?+x=y,https://b.example/{SECRET}", "has a link after a comma"),
         ):
             [receiver] = read_receivers(self.file(url))
             self.assertIn(warning, str(receiver.warning))
             self.assertNotIn(SECRET, str(receiver.warning))
-        meant = self.file("mailtos://u:p@example.com?to=u@example.com", "ntfy://topic?mode=cloud", "ntfy://host/topic")
-        self.assertEqual([each.warning for each in read_receivers(meant)], [None] * 3)
 
     def test_a_redirect_is_a_failure_unless_the_message_arrives(self) -> None:
         proxy = self.webhook()

@@ -3,13 +3,15 @@
 This needs attributes that Apprise does not document. Each ``Adapter`` lists them, so that a new receiver is checked.
 """
 
+import logging
 import re
 import sys
 from collections.abc import Mapping
 from functools import cache
 from http import HTTPStatus
+from logging.handlers import BufferingHandler
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 import apprise
 import requests
@@ -18,7 +20,7 @@ from vizd.diagnosis.notify.message import Message, shortened_body
 from vizd.diagnosis.notify.pace import MAX_RETRY_AFTER_S
 from vizd.util.private_names import require_names
 
-__all__ = ["ADAPTERS", "Pager", "adapter_of", "limit_pauses", "load_plugin"]
+__all__ = ["ADAPTERS", "Pager", "adapter_of", "drops_recipient", "limit_pauses", "load_plugin"]
 
 _TITLE_MARKUP_CHARACTERS = 3
 """Apprise adds so many when it makes the title the first line of plain text or Markdown."""
@@ -26,6 +28,8 @@ _MAIL_TLS_PORT = 465
 _MAIL_STARTTLS_PORTS = (25, 587)
 _LOGIN_AND_PORT_PARAMETERS = ("user", "password", "pass", "port")
 """Apprise reads these from the query of any URL, but a plugin does not list them among its options."""
+_DROPPED_RECIPIENT = re.compile(r"Dropp(?:ed|ing) invalid (?!.*\bReply[ -]To\b)")
+"""Matches the log line of a plugin that leaves out a recipient of its URL."""
 
 _Parameters = Mapping[str, str]
 """The query of the URL. What it sets is never corrected."""
@@ -45,13 +49,20 @@ class Adapter:
         """Raise ``ValueError`` if the plugin has lost a name that is used here."""
         require_names("apprise", plugin, self.attributes)
 
-    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
-        """Return what is surprising about a URL that Apprise accepts; or ``None``."""
+    def mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+        """Return why a URL that Apprise accepts would not do its job, as a clause; or ``None``."""
+        return None
+
+    def probable_mistake(self, plugin: Any, parameters: _Parameters) -> str | None:
+        """Return what is surprising about a URL that works, as a clause; or ``None``."""
         return None
 
     def timeout_advice(self, plugin: Any) -> str | None:
         """Return how to correct the URL, if a mistake in it can cause a timeout; or ``None``."""
         return None
+
+    def prepare(self, plugin: Any, url: str) -> None:
+        """Add to a new plugin what Apprise has not taken from its URL."""
 
     def keep(self, plugin: Any) -> Any:
         """Return a plugin that has sent a message, if it is to send the next one too; or ``None``."""
@@ -81,7 +92,7 @@ class Pager(Adapter):
 
     def closes_alerts(self, parameters: _Parameters) -> bool:
         """Return false if the URL says what each message does. The end is then a message like the others."""
-        return parameters.get("action", "map").lower() == "map" and "status" not in parameters
+        return parameters.get("action", "map").lower() == "map"
 
     def fixed_key(self, plugin: Any) -> str | None:
         """Return the key that the URL of a new plugin sets for all alerts; or ``None``."""
@@ -96,6 +107,30 @@ class Pager(Adapter):
                 # A pager closes an alert at this type, also while other incidents are open.
                 message = message._replace(kind="success")
         return super().send(plugin, message, parameters)
+
+
+class _PagerWithPriority(Pager):
+    """A pager whose plugin does not pass on the type of a message, but can give an alert a priority."""
+
+    def __init__(self, key_attribute: str, priority_attribute: str, *, failure: str, warning: str, info: str) -> None:
+        """Take the names of two attributes of the plugin, and the priority for each type of message."""
+        super().__init__(key_attribute, "action", priority_attribute)
+        self._priority_attribute = priority_attribute
+        self._alert_priorities = {"failure": failure, "warning": warning, "info": info}
+
+    def send(self, plugin: Any, message: Message, parameters: _Parameters) -> bool:
+        # A warning would open a shared alert quietly, and an outage would then only update it.
+        is_left_to_url = self.fixed_key(plugin) or getattr(plugin, self._priority_attribute)
+        if not is_left_to_url and not message.is_update and not message.closes_alert:
+            setattr(plugin, self._priority_attribute, self._alert_priorities.get(message.kind))
+        return super().send(plugin, message, parameters)
+
+
+class _Signl4(Pager):
+    def mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+        if plugin.status:
+            return "has status=, with which the daemon cannot both open and close an alert; remove it"
+        return None
 
 
 class _Splunk(Pager):
@@ -172,7 +207,7 @@ class _Matrix(Adapter):
 class _Telegram(Adapter):
     attributes = (*Adapter.attributes, "targets")
 
-    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+    def mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
         if plugin.targets:
             return None
         return (
@@ -182,7 +217,7 @@ class _Telegram(Adapter):
 
 
 class _Email(Adapter):
-    attributes = (*Adapter.attributes, "targets", "invalid_targets", "from_addr", "port", "secure_mode")
+    attributes = (*Adapter.attributes, "targets", "from_addr", "port", "secure_mode")
 
     def timeout_advice(self, plugin: Any) -> str | None:
         # Such a server waits for the handshake, while the plugin waits for its greeting.
@@ -191,11 +226,12 @@ class _Email(Adapter):
             return f"if its port expects TLS from the start, as {_MAIL_TLS_PORT} does, add mode=ssl to the URL"
         return None
 
-    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+    def mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
         if not plugin.targets:
-            return "has no valid recipient, so it gets no message; add to=ADDRESS"
-        if plugin.invalid_targets:
-            return "has a recipient that is no mail address; correct it or remove it"
+            return "has no valid recipient, so it gets no message; write to=ADDRESS"
+        return None
+
+    def probable_mistake(self, plugin: Any, parameters: _Parameters) -> str | None:
         # Apprise keeps each address with a name, which is False if there is none.
         _, sender = plugin.from_addr
         if "to" not in parameters and plugin.targets == [(False, sender)]:
@@ -208,7 +244,7 @@ class _Ntfy(Adapter):
     # Only these two make a phone vibrate for long and show a pop-up.
     priorities = {"failure": "max", "warning": "high"}  # noqa: RUF012
 
-    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+    def mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
         if not plugin.topics:
             return "has no valid topic, so it gets no message; write ntfys://HOST/TOPIC"
         is_public_by_default = plugin.mode == "cloud" and "mode" not in parameters and "ntfy.sh" not in url.lower()
@@ -221,24 +257,25 @@ class _Ntfy(Adapter):
 
 
 class _Webhook(Adapter):
-    """A generic webhook. Apprise reads its own options from the query, and drops parameters that it does not know."""
+    """A generic webhook. Apprise reads its own options from the query, and would drop all other parameters."""
 
-    attributes = (*Adapter.attributes, "template_args", "template_kwargs")
+    attributes = (*Adapter.attributes, "template_args", "template_kwargs", "fullpath")
 
-    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
-        # Unlike ``parameters``, Apprise also splits at a semicolon, and keeps a name that has no value.
-        parts = apprise.URLBase.parse_url(url, sanitize=False)
-        names = parts["qsd"] if parts else ()
-        # A needless ``&`` gives an empty name.
-        if all(self._uses_parameter(plugin, name) for name in names if name):
-            return None
-        return (
-            "has a parameter in its query that is not sent; to send a parameter, write a minus before its name,"
-            " as in ?-token=VALUE"
-        )
+    def prepare(self, plugin: Any, url: str) -> None:
+        _, _, query = url.partition("?")
+        parameters = []
+        for parameter in query.split("&"):
+            # Apprise also ends a parameter at a semicolon. For a webhook, that can be a part of the value.
+            pieces = [piece for piece in parameter.split(";") if not self._uses_parameter(plugin, piece)]
+            if any(pieces):
+                parameters.append(";".join(pieces))
+        if parameters:
+            # ``plugin.params`` would change their encoding, and keep only one of those with the same name.
+            plugin.fullpath += "?" + "&".join(parameters).replace("#", "%23")
 
-    def _uses_parameter(self, plugin: Any, name: str) -> bool:
-        """Return whether Apprise reads this parameter as an option, or adds it to the query, headers or body."""
+    def _uses_parameter(self, plugin: Any, parameter: str) -> bool:
+        """Return whether Apprise reads ``NAME=VALUE`` as an option, or adds it to the query, headers or body."""
+        name = unquote(parameter.partition("=")[0])
         options = (*plugin.template_args, *_LOGIN_AND_PORT_PARAMETERS)
         prefixes = [group["prefix"] for group in plugin.template_kwargs.values()]
         # Apprise takes a leading space for the prefix ``+``.
@@ -251,14 +288,14 @@ ADAPTERS: dict[str, Adapter] = {
     "opsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
     "jira": _Opsgenie("JIRA_API_LOOKUP", changes_priority=False),
     "splunk": _Splunk("entity_id", "action", "routing_key"),
-    "ilert": Pager("dedup", "action"),
+    "ilert": _PagerWithPriority("dedup", "priority", failure="high", warning="low", info="low"),
     "incidentio": Pager("dedup", "action"),
-    "squadcast": Pager("dedup", "action"),
+    "squadcast": _PagerWithPriority("dedup", "priority", failure="P1", warning="P3", info="P5"),
     "firehydrant": Pager("dedup", "action"),
     "opsimate": Pager("dedup", "action"),
     "goalert": Pager("dedup", "action"),
-    "signl4": Pager("external_id", "action"),
-    "pagertree": Pager("thirdparty", "action"),
+    "signl4": _Signl4("external_id", "action", "status"),
+    "pagertree": _PagerWithPriority("thirdparty", "urgency", failure="critical", warning="low", info="low"),
     "matrix": _Matrix(),
     "tgram": _Telegram(),
     "mailto": _Email(),
@@ -305,6 +342,19 @@ def load_plugin(url: str) -> Any:
     except Exception:
         # A plugin can raise anything for a malformed URL, and the text may contain the secret.
         return None
+
+
+def drops_recipient(url: str) -> bool:
+    """Return whether Apprise leaves out a recipient of a URL as invalid. Some plugins only log this."""
+    logger = logging.getLogger("apprise")
+    log = BufferingHandler(capacity=sys.maxsize)
+    logger.addHandler(log)
+    try:
+        plugin = load_plugin(url)
+    finally:
+        logger.removeHandler(log)
+    is_logged = any(_DROPPED_RECIPIENT.match(record.getMessage()) for record in log.buffer)
+    return is_logged or bool(getattr(plugin, "invalid_targets", None))
 
 
 def _with_mail_server(url: str) -> str:

@@ -12,14 +12,18 @@ from urllib.parse import parse_qsl
 from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, observe_attempt
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
-from vizd.diagnosis.notify.plugins import Pager, adapter_of, limit_pauses, load_plugin
+from vizd.diagnosis.notify.plugins import Pager, adapter_of, drops_recipient, limit_pauses, load_plugin
 from vizd.diagnosis.notify.state_v1 import old_alert_key
 
-__all__ = ["Receiver"]
+__all__ = ["Receiver", "parameter_names"]
 
 _VARIABLE = re.compile(r"\$\{\w+|\$\(\w+\)|\{\{|(?<=[/:@=])\$[A-Z][A-Z0-9_]+(?![^/:@?&])")
 """Matches what a shell or a template would have replaced."""
-_VARIABLE_MISTAKE = "seems to have a variable, which is not replaced; write its value"
+_VARIABLE_MISTAKE = (
+    "seems to have a variable, which is not replaced; write its value or, if it is none, $ as %24 and { as %7B"
+)
+_PARAMETER_NAME = re.compile(r"(?:^|[&;])(\w+)=")
+"""Matches a name in a query. Apprise also separates parameters by a semicolon."""
 _QUOTED_URL = re.compile(r"""["'`‘’“”„«»][\w+.-]+://""")  # noqa: RUF001 -- word processors write these quotes
 """Matches the start of a URL in quotes."""
 _KEY_DIGITS = 8
@@ -45,16 +49,16 @@ class Receiver:
     """
 
     def __init__(
-        self, url: str, line: int, cluster_name: str, line_mistakes: Sequence[str] = (), file_number: int = 0
+        self, url: str, line: int, cluster_name: str, line_warnings: Sequence[str] = (), file_number: int = 0
     ) -> None:
         """
         :param cluster_name: is needed only for ``alert_key_v1``.
-        :param line_mistakes: clauses about the rest of its line, for the ``warning``.
+        :param line_warnings: clauses about the rest of its line, for the ``warning``.
         :param file_number: which of several files has it, from 1; 0 if there is only one.
-        :raises ValueError: Apprise does not accept the URL.
+        :raises ValueError: Apprise does not accept the URL, or it would not do its job.
         """
         plugin = load_plugin(url)
-        if plugin is None and _VARIABLE.search(url):
+        if _VARIABLE.search(url):
             raise ValueError(f"line {line} {_VARIABLE_MISTAKE}")
         if plugin is None and _QUOTED_URL.search(url):
             raise ValueError(f"line {line} has a URL in quotes; remove them")
@@ -83,11 +87,12 @@ class Receiver:
         """The number of attempts in a row whose TCP connection has timed out."""
         self.is_pager = isinstance(self._adapter, Pager) and self._adapter.closes_alerts(self._parameters)
         self.fixed_alert = self._adapter.fixed_key(plugin) if isinstance(self._adapter, Pager) else None
-        mistake = self._adapter.probable_mistake(plugin, url, self._parameters)
-        if _VARIABLE.search(url):
-            mistake = _VARIABLE_MISTAKE
-        mistakes = ". It also ".join(filter(None, [*line_mistakes, mistake]))
-        self.warning = f"{self} {mistakes}" if mistakes else None
+        mistake = self._adapter.mistake(plugin, url, self._parameters) or _lost_recipient(plugin, url)
+        if mistake:
+            raise ValueError(f"line {line} ({self.service}) {mistake}")
+        probable_mistake = self._adapter.probable_mistake(plugin, self._parameters)
+        warnings = ". It also ".join(filter(None, [*line_warnings, probable_mistake]))
+        self.warning = f"{self} {warnings}" if warnings else None
 
     def __str__(self) -> str:
         return f"line {self.place} ({self.service})"
@@ -129,11 +134,16 @@ class Receiver:
         # Apprise uses its timeout for connecting also for a TLS handshake, and for each answer of a mail server.
         plugin.socket_connect_timeout = max(plugin.socket_connect_timeout, plugin.socket_read_timeout)
 
+    def _new_plugin(self) -> Any:
+        plugin = load_plugin(self._url)
+        self._adapter.prepare(plugin, self._url)
+        return plugin
+
     def _notify(self, message: Message, note_accepted: Callable[[], None]) -> bool:
         """Hand a message to Apprise, and return whether all recipients have accepted it."""
         # An old plugin has state that is wrong for the next message: Matrix repeats its transaction id, and the
         # throttle waits for an hour after the end of summer time.
-        plugin = self._logged_in_plugin or load_plugin(self._url)
+        plugin = self._logged_in_plugin or self._new_plugin()
         self._logged_in_plugin = None
         self._set_timeouts(plugin)
 
@@ -148,3 +158,21 @@ class Receiver:
         if is_sent:
             self._logged_in_plugin = self._adapter.keep(plugin)
         return is_sent
+
+
+def parameter_names(url: str) -> list[str]:
+    """Return the names in the query of a URL, in lower case and with their repetitions."""
+    _, _, query = url.partition("?")
+    return [name.lower() for name in _PARAMETER_NAME.findall(query)]
+
+
+def _lost_recipient(plugin: Any, url: str) -> str | None:
+    """Return why Apprise would not send to all recipients of a URL, as a clause; or ``None``."""
+    names = parameter_names(url)
+    for name, option in plugin.template_args.items():
+        lists_recipients = name in ("to", "cc", "bcc") or option.get("alias_of") == "targets"
+        if lists_recipients and names.count(name) > 1:
+            return f"has {name}= more than once, and only the last one would count; write {name}=A,B"
+    if drops_recipient(url):
+        return "has an invalid recipient, which would get no message; correct it or remove it"
+    return None

@@ -7,7 +7,7 @@ from typing import Any
 
 from vizd.diagnosis.notify.attempt import watch_libraries
 from vizd.diagnosis.notify.plugins import load_plugin
-from vizd.diagnosis.notify.receivers import Receiver
+from vizd.diagnosis.notify.receivers import Receiver, parameter_names
 from vizd.util.text_file import commented_lines, decode_text
 
 __all__ = ["read_all_receivers", "read_receivers"]
@@ -20,8 +20,6 @@ _BEFORE_NEXT_URL = re.compile(r"([,;][,;\s]*)(?=[\w+.-]*(?::/|//))")
 """Matches the separator before a URL, also if its scheme or its ``://`` is mistyped."""
 _CHANNEL = re.compile(r"#\w")
 """Matches the start of a comment that may be meant as a channel."""
-_PARAMETER_NAME = re.compile(r"(?:^|[&;])(\w+)=")
-"""Matches a name in a query. Apprise also separates parameters by a semicolon."""
 _CHANNEL_PARAMETERS = ("to", "channel", "channels")
 """The parameters with which a URL can list channels. Most services have only the first."""
 
@@ -45,11 +43,12 @@ def read_receivers(path: Path, cluster_name: str = "", file_number: int = 0) -> 
     watch_libraries()
     receivers: dict[str, Receiver] = {}
     for number, (line, comment) in enumerate(_read_lines(path), 1):
-        urls, line_mistakes = _parse_line(line)
+        if not line:
+            continue
+        urls, line_warnings = _parse_line(line, number)
+        _check_comment(urls[-1], comment, number)
         for url in urls:
-            own_comment = comment if url == urls[-1] else ""
-            mistakes = [*line_mistakes, *_comment_mistakes(url, own_comment)]
-            receiver = Receiver(url, number, cluster_name, mistakes, file_number)
+            receiver = Receiver(url, number, cluster_name, line_warnings, file_number)
             if receiver.key in receivers:
                 raise ValueError(f"line {number} repeats line {receivers[receiver.key].line}; remove one of them")
             if len(receivers) == MAX_RECEIVERS:
@@ -74,19 +73,20 @@ def _read_lines(path: Path) -> list[tuple[str, str]]:
     return commented_lines(decode_text(content))
 
 
-def _comment_mistakes(url: str, comment: str) -> list[str]:
-    """Return a clause if the comment after a URL may be meant as a further channel of its service; otherwise none."""
+def _check_comment(url: str, comment: str, number: int) -> None:
+    """Raise ``ValueError`` if the comment after a URL may be meant as a further channel of its service."""
     plugin = load_plugin(url) if _CHANNEL.match(comment) else None
     if plugin is None:
-        return []
-    has_channels = any(token.get("prefix") == "#" for token in plugin.template_tokens.values())
-    if not has_channels:
-        return []
-    example = _example_with_channels(url, plugin)
-    return [
-        f"has a comment that looks like a channel, which is ignored; if it is one, list the channels as in {example};"
-        " otherwise write a space after the #"
-    ]
+        return
+    kinds = {name for name, token in plugin.template_tokens.items() if token.get("prefix") == "#"}
+    # Groups, such as Pushover's, are rare and have a key or a number. So "#Anna" after a URL without one is a comment.
+    if "#" not in url:
+        kinds.discard("target_group")
+    if kinds:
+        raise ValueError(
+            f"line {number} has a comment that looks like a channel; if it is one, list the channels as in"
+            f" {_example_with_channels(url, plugin)}; otherwise write a space after the #"
+        )
 
 
 def _example_with_channels(url: str, plugin: Any) -> str:
@@ -105,8 +105,7 @@ def _example_with_channels(url: str, plugin: Any) -> str:
 
 def _channel_parameter(url: str, plugin: Any) -> str | None:
     """Return the name of the parameter with which a URL already lists channels; ``None`` if it has none."""
-    _, _, query = url.partition("?")
-    present = {name.lower() for name in _PARAMETER_NAME.findall(query)}
+    present = parameter_names(url)
     for name in _CHANNEL_PARAMETERS:
         # Slack ignores ``channel``, and for PushPlus it is the way of delivery.
         lists_channels = plugin.template_args.get(name, {}).get("alias_of") == "targets"
@@ -115,10 +114,11 @@ def _channel_parameter(url: str, plugin: Any) -> str | None:
     return None
 
 
-def _parse_line(line: str) -> tuple[list[str], list[str]]:
-    """Return the URLs of a line, and a clause for each mistake beside them. As in Apprise, commas separate URLs."""
-    if not line:
-        return [], []
+def _parse_line(line: str, number: int) -> tuple[list[str], list[str]]:
+    """Return the URLs of a line, and a clause for each harmless mistake. As in Apprise, commas separate URLs.
+
+    :raises ValueError: it has an invalid URL beside a valid one.
+    """
     mistakes = []
     content = line.rstrip(",;")
     if content != line:
@@ -140,5 +140,7 @@ def _parse_line(line: str) -> tuple[list[str], list[str]]:
         # ``Receiver`` accepts or refuses the line as a whole.
         return [content], mistakes
     # As a part of its neighbour, the invalid URL would take its secret to the wrong receiver.
-    mistakes.append("has a further URL that Apprise does not accept, which is ignored; check its scheme")
-    return urls, mistakes
+    raise ValueError(
+        f"line {number} has a further URL that Apprise does not accept; check its scheme or, if it is a part of its"
+        " neighbour, write the comma or semicolon before it as %2C or %3B"
+    )
