@@ -56,6 +56,7 @@ class FakeReceiver:
     key: str
     is_pager: bool = False
     fixed_alert: str | None = None
+    takes_notes: bool = False
 
     def alert_key_v1(self, title: str) -> str | None:
         return f"key of {title}" if self.is_pager else None

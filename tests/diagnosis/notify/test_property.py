@@ -28,7 +28,12 @@ MINUTE_S = 60
 SLACK_S = 5
 """For the tick, the store and the answer."""
 RECOVERY_S = 45
-RECEIVERS = (FakeReceiver("chat"), FakeReceiver("pager", is_pager=True), FakeReceiver("keyed", True, "one key"))
+RECEIVERS = (
+    FakeReceiver("chat"),
+    FakeReceiver("pager", is_pager=True, takes_notes=True),
+    FakeReceiver("keyed", is_pager=True, fixed_alert="one key", takes_notes=True),
+    FakeReceiver("without notes", is_pager=True),
+)
 HEADLINE = re.compile(r"^(CRITICAL|BETTER|ENDED): (x\d+)(?: stops (\d+))?\.$", re.MULTILINE)
 
 
@@ -286,7 +291,10 @@ class Night:
         assert name in inbox.beliefs, f"{where}: it knows nothing"
         assert key == "chat" or inbox.alerts, f"{where}: it has no open alert"
         believed = inbox.beliefs[name]
-        if believed is not None:
+        if key == "without notes":
+            # It gets no good news.
+            assert believed is None or believed >= shards, f"{where}: {believed} and not {shards}"
+        elif believed is not None:
             self.checked_beliefs += 1
             assert believed >= shards and bool(believed) == bool(shards), f"{where}: {believed} and not {shards}"
 

@@ -286,6 +286,54 @@ def down(*nodes: int, away: tuple[int, ...] = ()) -> Incident:
     return replace(opened("a"), impact=Impact(), headline=Headline(down_nodes=nodes, away_nodes=nodes + away))
 
 
+def at_risk(shards: int) -> Incident:
+    return replace(opened("x"), impact=Impact(at_risk_now=shards))
+
+
+class StopAfterRiskTests(ScheduleCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.first = self.message(at_risk(6))
+
+    def test_a_stop_20_s_after_the_page_opens_another_alert_once(self) -> None:
+        self.during(20)
+        [page] = self.during(30, opened("x", stopped=6))
+        self.assertEqual(page.kind, "failure")
+        self.assertNotEqual(page.alert, self.first.alert)
+        self.assertEqual(self.kinds(30, at_risk(6)) + self.kinds(30, opened("x", stopped=6)), [])
+
+    def test_an_earlier_stop_does_not_even_after_a_restart(self) -> None:
+        self.during(18)
+        self.schedule.encode()
+        self.assertEqual(self.kinds(30, opened("x", stopped=6)), [])
+        self.assertTrue(self.schedule.has_changed)
+        self.restart(opened("x", stopped=6))
+        self.assertEqual(self.kinds(30), [])
+
+    def test_the_time_counts_from_a_page_that_has_waited(self) -> None:
+        self.start()
+        self.situation = Situation(count_threatened=lambda: 12)
+        self.assertEqual(self.kinds(25, at_risk(6)), ["failure"])
+        self.assertEqual(self.kinds(30, opened("x", stopped=6)), [])
+
+    def test_the_short_stop_of_a_recovery_does_not_page(self) -> None:
+        self.during(60)
+        self.assertEqual(self.kinds(3, opened("x", stopped=6)) + self.kinds(30, opened("x")), ["info"])
+
+    def test_the_next_outage_of_the_incident_can_page_twice_again(self) -> None:
+        for _ in range(2):
+            self.during(30, at_risk(6))
+            self.assertEqual(self.kinds(30, opened("x", stopped=6)), ["failure"])
+            self.during(60, opened("x"))
+
+    def test_an_outage_in_a_record_without_this_fact_counts_as_told(self) -> None:
+        self.during(30)
+        stored = json.loads(self.schedule.encode())
+        del stored["notices"]["x"]["outage"]["is_only_risk"]
+        self.start(opened("x", stopped=6), stored=json.dumps(stored).encode())
+        self.assertEqual(self.kinds(30), [])
+
+
 class DeathTests(ScheduleCase):
     """A further death within a critical incident pages, even if no further shard stops."""
 
@@ -396,12 +444,21 @@ class PagerTests(ScheduleCase):
         self.assertEqual(self.closed(ended("x")), [alerts[0], alerts[2]])
         self.assertEqual(self.closed(ended("y")), [alerts[1]])
 
-    def test_good_news_and_reminders_open_no_alert(self) -> None:
+    def test_good_news_is_no_request_and_a_reminder_follows_in_the_same_alert(self) -> None:
         alert = self.message(opened("x", stopped=1)).alert
-        messages = self.during(20, opened("x"))
+        self.assertEqual(self.during(20, opened("x")), [])
         self.now_s += 4 * HOUR_S
-        messages += self.during(1)
-        self.assertEqual([(each.alert, each.is_update) for each in messages], [(alert, True), (alert, False)])
+        self.assertEqual([(each.alert, each.kind) for each in self.during(1)], [(alert, "failure")])
+
+    def test_a_stop_after_such_good_news_rings(self) -> None:
+        alert = self.message(opened("x", stopped=1)).alert
+        self.during(20, opened("x"))
+        self.assertNotEqual(self.message(opened("x", stopped=1)).alert, alert)
+
+    def test_a_pager_with_notes_gets_good_news_in_the_open_alert(self) -> None:
+        self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True, takes_notes=True)], b"", [], self.now_s)
+        alert = self.message(opened("x", stopped=1)).alert
+        self.assertEqual([(each.alert, each.is_update) for each in self.during(20, opened("x"))], [(alert, True)])
 
     def test_an_alert_about_several_incidents_is_closed_by_the_last(self) -> None:
         alert = self.message(opened("x"), opened("y")).alert
@@ -438,6 +495,84 @@ class PagerTests(ScheduleCase):
         self.schedule.end_lost(())
         [message] = self.during(60)
         self.assertEqual((message.alert, message.closes_alert), (alert, False))
+
+
+def with_loss(incident: Incident) -> Incident:
+    return replace(incident, impact=replace(incident.impact, may_have_lost_data=True))
+
+
+class LostDataTests(ScheduleCase):
+    receiver = "pager"
+
+    def requests(self, *versions: Incident) -> list[tuple[str, bool]]:
+        return [(each.alert, each.closes_alert) for each in self.during(60, *versions)]
+
+    def test_the_end_closes_all_alerts_but_the_one_that_has_reported_the_loss(self) -> None:
+        versions = (opened("x"), with_loss(opened("x")), with_loss(opened("x", stopped=1)))
+        before, _, after = [self.message(each).alert for each in versions]
+        self.restart(versions[-1])
+        self.assertEqual(self.requests(with_loss(ended("x"))), [(before, True), (after, True)])
+
+    def test_nothing_is_left_to_send_afterwards(self) -> None:
+        self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True)], b"", [], self.now_s)
+        self.message(with_loss(opened("x")))
+        self.assertEqual(self.requests(with_loss(ended("x"))), [])
+        self.assertEqual((json.loads(self.schedule.encode())["notices"], self.schedule.dropped), ({}, {}))
+
+    def test_a_chat_is_told_so_if_there_is_such_a_pager(self) -> None:
+        self.receiver = "chat"
+        for pager, is_told in ((FakeReceiver("pager", True), True), (FakeReceiver("pager", True, "mine"), False)):
+            self.schedule = Schedule(SETTINGS, [FakeReceiver("chat"), pager], b"", [], self.now_s)
+            self.message(with_loss(opened("x")))
+            self.assertEqual("stays open" in self.message(with_loss(ended("x"))).body, is_told)
+
+    def test_a_disproved_loss_is_closed(self) -> None:
+        alert = self.message(with_loss(opened("x"))).alert
+        self.assertEqual(self.requests(recovered("x")) + self.requests(ended("x")), [(alert, True)])
+
+    def test_a_chat_learns_that_it_is_disproved(self) -> None:
+        self.receiver = "chat"
+        self.message(with_loss(opened("x")))
+        self.assertRegex(self.message(opened("x")).body, "^No writes are lost after all.")
+
+    def test_the_key_of_the_url_is_closed(self) -> None:
+        self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True, "mine")], b"", [], self.now_s)
+        self.message(with_loss(opened("x")))
+        self.assertEqual(self.requests(with_loss(ended("x"))), [("mine", True)])
+
+    def test_another_incident_in_that_alert_does_not_close_it(self) -> None:
+        for names in "xy", "yx":
+            self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True)], b"", [], self.now_s)
+            self.message(with_loss(opened("x")), opened("y"))
+            ends = {"x": with_loss(ended("x")), "y": ended("y")}
+            self.assertEqual([self.requests(ends[name]) for name in names], [[], []])
+
+    def test_it_is_not_the_oldest_alert_that_a_long_incident_closes(self) -> None:
+        alert = self.message(with_loss(opened("x"))).alert
+        requests = []
+        for _ in range(12):
+            requests += self.requests(with_loss(opened("x", stopped=1))) + self.requests(with_loss(opened("x")))
+        closed = [key for key, closes in requests if closes]
+        self.assertEqual((len(closed), alert in closed), (3, False))
+
+    def test_a_pager_that_was_down_until_the_end_still_rings(self) -> None:
+        self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True)], b"", [], self.now_s)
+        earlier = self.message(opened("x")).alert
+        attempt, *_ = self.during(60, with_loss(opened("x")), is_sent=False)
+        page, closing = self.during(60, with_loss(ended("x")))
+        self.assertEqual((page.alert, page.kind, page.closes_alert), (attempt.alert, "failure", False))
+        self.assertEqual((closing.alert, closing.closes_alert), (earlier, True))
+
+    def test_a_loss_within_a_silence_does_not_ring(self) -> None:
+        self.situation = Situation(is_silenced=True)
+        self.assertEqual(self.requests(with_loss(opened("x"))) + self.requests(with_loss(ended("x"))), [])
+
+    def test_a_record_that_does_not_name_that_alert_keeps_the_newest(self) -> None:
+        older, _ = [self.message(each).alert for each in (opened("x"), with_loss(opened("x")))]
+        stored = json.loads(self.schedule.encode())
+        del stored["notices"]["x"]["knowledge"]["pager"]["loss_alerts"]
+        self.start(with_loss(ended("x")), stored=json.dumps(stored).encode())
+        self.assertEqual(self.requests(), [(older, True)])
 
 
 class SilenceTests(ScheduleCase):

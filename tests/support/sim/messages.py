@@ -15,6 +15,7 @@ class _Receiver:
     key: str = "chat"
     is_pager: bool = False
     fixed_alert: str | None = None
+    takes_notes: bool = False
 
 
 class Messages:

@@ -17,6 +17,7 @@ class Traits:
         with the default come last.
     :ivar may_lose_data: its problems may lose writes that were already acknowledged.
     :ivar loses_data_at_start: that happens when its condition starts to hold, and not when the rule finds it.
+    :ivar recovery_keeps_data: a recovery shows that its problem has lost nothing.
     :ivar if_disproved: a recovery disproves its problem, which then counts as one of the rule with this name.
     :ivar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
     :ivar absence_kinds: the kinds of ``Absence`` for which its advice fits.
@@ -39,6 +40,7 @@ class Traits:
     precedence: int = 100
     may_lose_data: bool = False
     loses_data_at_start: bool = False
+    recovery_keeps_data: bool = False
     if_disproved: str = ""
     is_absence: bool = False
     absence_kinds: tuple[str, ...] = ()

@@ -35,6 +35,7 @@ _EMOJI = re.compile(r":(?!\d\d:)(?=[\w+-]+:)")
 """Matches the first colon of ``:name:``, but not that of a time such as 14:31:58."""
 _LINK = re.compile(r"\n\nhttps?://\S+\Z")
 """Matches the last paragraph of a body, if that is the link."""
+_LOSS_ALERT_STAYS = "The pager's alert about lost writes stays open. Check the data, and resolve it yourself."
 _ZERO_WIDTH_SPACE = "\u200b"
 
 
@@ -78,12 +79,16 @@ def compose(
     public_url: str | None,
     news: Mapping[str, News] | None = None,
     caveat: str = "",
+    is_loss_disproved: bool = False,
+    leaves_loss_open: bool = False,
 ) -> Message:
     """Return one message that describes the first of some incidents, and lists the others.
 
     :param still_open: the number of open incidents that are not due.
     :param news: by the id of a notice. By default, an incident is new or has ended.
     :param caveat: the first line, if the knowledge of the daemon is old.
+    :param is_loss_disproved: the receiver was told that the first incident may have lost data, and it has not.
+    :param leaves_loss_open: an alert about lost data stays open after the end of its incident.
     """
     if not news:
         news = {notice.id: _default_news(notice) for notice in due}
@@ -95,7 +100,10 @@ def compose(
         title = f"{cluster_name}: {title}"
     title = _shortened(_plain(title), _MAX_TITLE_CHARACTERS)
 
-    lines = [line for line in (caveat, _change(first, first_news), *first.lines, *first.advice) if line]
+    has_ended_loss = any(notice.level == ENDED and notice.may_have_lost_data for notice in due)
+    about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and has_ended_loss else ""
+    change = _change(first, first_news, is_loss_disproved)
+    lines = [line for line in (caveat, change, about_alert, *first.lines, *first.advice) if line]
     lines += _lines_about_others(others, news, still_open)
     link = ""
     if public_url:
@@ -145,12 +153,14 @@ def _headline(notice: Notice, news: News) -> str:
     return f"{label}: {notice.title}"
 
 
-def _change(notice: Notice, news: News) -> str:
+def _change(notice: Notice, news: News, is_loss_disproved: bool) -> str:
     """Return how the incident has changed since the last message; an empty string if its headline says that."""
     if news is News.WORSE:
         return "This incident has become worse."
     if news is News.REMINDER:
         return "Reminder: this incident is still open."
+    if news is News.BETTER and is_loss_disproved:
+        return "No writes are lost after all. The incident is still open."
     if news is News.BETTER and notice.outage.shards:
         return "Fewer shards are affected."
     if news is News.BETTER:

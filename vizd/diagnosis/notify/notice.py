@@ -34,6 +34,7 @@ class Knowledge(msgspec.Struct):
     :ivar confirmed: the stake in the last message that it has accepted, at ``confirmed_s``.
     :ivar attempted: the stake in the last message that was sent to it. It may have arrived without an answer.
     :ivar alerts: the keys of the alerts that may be open for the incident, the oldest first.
+    :ivar loss_alerts: the keys of the alerts that have first reported a possible loss of data.
     :ivar is_muted: a silence holds back its messages.
     :ivar is_sending: the message with ``attempted`` is on its way.
     """
@@ -44,6 +45,7 @@ class Knowledge(msgspec.Struct):
     alerts: list[str] = []
     is_muted: bool = False
     is_sending: bool = False
+    loss_alerts: list[str] = []
 
     def merge(self, other: "Knowledge", shared_shards: int) -> None:
         """Add what the receiver knows about an incident that has become a part of this one."""
@@ -51,6 +53,7 @@ class Knowledge(msgspec.Struct):
         self.confirmed_s = max(self.confirmed_s, other.confirmed_s)
         self.attempted = self.attempted.merged_with(other.attempted, shared_shards)
         self.alerts = list(dict.fromkeys([*other.alerts, *self.alerts]))
+        self.loss_alerts = list(dict.fromkeys([*other.loss_alerts, *self.loss_alerts]))
         self.is_sending |= other.is_sending
 
 
@@ -165,7 +168,8 @@ class Notice(msgspec.Struct):
             shards = impact.stopped_now + impact.at_risk_now
         headline = incident.headline
         lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
-        self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring)
+        is_certain = impact.stopped_now > 0
+        self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
         self.title = incident.title
         self.lines = [*_impact_lines(incident), _time_line(incident)]
         self.advice = _advice_lines(incident)
@@ -247,9 +251,12 @@ class Notice(msgspec.Struct):
         # The problems of an incident that has not paged yet can be the relapse of one that has.
         paged = [notice for notice in (self, part) if notice.has_paged]
         self.relapses = _merged_relapses(paged)
+        outages = [notice.outage for notice in (self, part) if notice.outage.shards]
         # The times of the stops continue from the larger outage.
         if part.outage.shards > self.outage.shards:
             self.outage = part.outage
+        self.outage.is_only_risk = all(outage.is_only_risk for outage in outages)
+        self.outage.paged_s = max((outage.paged_s for outage in outages), default=0)
         self.outage.shards = stake.shards
         self.outage.stops = stake.stops
         self.level = stake.level

@@ -6,6 +6,7 @@ becomes one message.
 
 A pager is a receiver that keeps an alert open until a request with the same key closes it. It rings only for a new
 key, so each piece of bad news opens another alert. The end of the incident closes them, one request each.
+Only an alert about lost data is left to a person, because the end of its incident brings no data back.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -31,14 +32,22 @@ class _Due(NamedTuple):
 
     :ivar knowledge: what the receiver knows about it so far.
     :ivar news: why it needs one.
+    :ivar is_missed_loss: the news is the end, but a pager has yet to learn that data may be lost.
     """
 
     notice: Notice
     knowledge: Knowledge
     news: News
+    is_missed_loss: bool
+
+    @property
+    def is_bad(self) -> bool:
+        return self.news.is_bad or self.is_missed_loss
 
     @property
     def urgency(self) -> Urgency:
+        if self.is_missed_loss:
+            return Urgency.OUTAGE
         if not self.news.is_bad or self.notice.level != CRITICAL:
             return Urgency.ANY
         if self.notice.stake.harms_users_more_than(self.knowledge.confirmed):
@@ -48,11 +57,11 @@ class _Due(NamedTuple):
     @property
     def needs_new_alert(self) -> bool:
         alerts = self.knowledge.alerts
-        return not alerts or (self.news.is_bad and len(alerts) < _MAX_ALERTS)
+        return not alerts or (self.is_bad and len(alerts) < _MAX_ALERTS)
 
     def rank(self) -> tuple[int, bool, bool, int, News]:
         """Return the sort key within a message: by urgency; then bad news first and ends last; then by level."""
-        return -self.urgency, not self.news.is_bad, self.news is News.END, -self.notice.level, self.news
+        return -self.urgency, not self.is_bad, self.news is News.END, -self.notice.level, self.news
 
 
 class Outbox:
@@ -66,12 +75,14 @@ class Outbox:
         settings: Settings,
         is_outage_counted: Callable[[Notice], bool],
         on_change: Callable[[], None],
+        has_pager: bool,
     ) -> None:
         """
         :param notices: by the id of their incident. The schedule keeps them up to date, and the outbox changes only
             their ``Knowledge`` of this receiver.
         :param is_outage_counted: returns whether the shards that a notice does not count are known to take writes.
         :param on_change: called after a change that has to be stored.
+        :param has_pager: this or another receiver keeps an alert about lost data open.
         """
         self._receiver = receiver
         self._pace = pace
@@ -79,6 +90,7 @@ class Outbox:
         self._settings = settings
         self._is_outage_counted = is_outage_counted
         self._on_change = on_change
+        self._has_pager = has_pager
         self._sending: Message | None = None
 
     def _knowledge(self, notice: Notice) -> Knowledge:
@@ -103,13 +115,14 @@ class Outbox:
 
     def knows_end(self, notice: Notice) -> bool:
         """Return whether the receiver has confirmed the end of a notice, or does not need to."""
-        return self._knowledge(notice).confirmed.level == ENDED
+        return self._knowledge(notice).confirmed.level == ENDED and not self._alerts_to_close(notice)
 
     def confirm_end_if_needless(self, notice: Notice) -> None:
         """Count the end of a notice as confirmed if the receiver needs no further request about it."""
         knowledge = self._knowledge(notice)
         if self._receiver.is_pager:
-            needs_request = bool(knowledge.alerts)
+            awaits_unknown = notice.is_lost and bool(knowledge.alerts)
+            needs_request = awaits_unknown or bool(self._alerts_to_close(notice)) or self._has_missed_loss(notice)
         else:
             # An incident that was over within a silence is never sent.
             needs_request = knowledge.attempted != NOTHING or not knowledge.is_muted
@@ -156,6 +169,8 @@ class Outbox:
 
     def _take_news(self, now_s: float, situation: Situation) -> Message | None:
         """Return one message with all that the receiver has to learn, if its pace allows one."""
+        if self._receiver.is_pager:
+            self._skip_improvements(now_s)
         all_due = self._find_due(now_s)
         if not all_due:
             return None
@@ -170,7 +185,20 @@ class Outbox:
             self._record_attempt(due, alert)
         notices = [due.notice for due in all_due]
         news = {due.notice.id: due.news for due in all_due}
-        return self._compose(notices, situation, news)._replace(alert=alert)
+        message = self._compose(notices, situation, news)._replace(alert=alert)
+        if first.is_missed_loss:
+            return message._replace(kind="failure", closes_alert=False, is_update=False)
+        return message
+
+    def _skip_improvements(self, now_s: float) -> None:
+        """Count good news as known without a request, which would ring again if a person has resolved the alert."""
+        for due in self._find_due(now_s):
+            # Without an alert, there is nothing that a note could be added to.
+            takes_note = self._receiver.takes_notes and due.knowledge.alerts
+            if due.news is News.BETTER and not takes_note:
+                due.knowledge.attempted = due.notice.stake
+                due.knowledge.confirmed = due.notice.stake
+                self._on_change()
 
     def _find_due(self, now_s: float) -> list[_Due]:
         """Return the notices about which the receiver needs a message, the most important first."""
@@ -178,13 +206,15 @@ class Outbox:
         for notice in self._notices.values():
             news = self._news(notice, now_s)
             if news is not None:
-                all_due.append(_Due(notice, self._knowledge(notice), news))
+                all_due.append(_Due(notice, self._knowledge(notice), news, self._has_missed_loss(notice)))
         return sorted(all_due, key=_Due.rank)
 
     def _news(self, notice: Notice, now_s: float) -> News | None:
         """Return why the receiver needs a message about a notice; ``None`` if it needs none."""
         knowledge = self._knowledge(notice)
         known = knowledge.confirmed
+        if self._has_missed_loss(notice):
+            return News.END
         if notice.level == ENDED:
             # A pager learns of the end from ``_take_closing``. The alerts of a lost incident stay open.
             is_closed_instead = self._receiver.is_pager and not notice.is_lost
@@ -214,6 +244,11 @@ class Outbox:
         if due.needs_new_alert and alert not in knowledge.alerts:
             knowledge.alerts.append(alert)
             self._on_change()
+        reports_loss = due.notice.may_have_lost_data and not knowledge.confirmed.may_have_lost_data
+        if reports_loss and self._leaves_loss_open and knowledge.loss_alerts != [alert]:
+            # An earlier attempt may not have arrived, so this one counts.
+            knowledge.loss_alerts = [alert]
+            self._on_change()
         # Only a pager has alerts to close. Others need just the newest key.
         if not self._receiver.is_pager:
             knowledge.alerts = knowledge.alerts[-1:]
@@ -223,6 +258,7 @@ class Outbox:
     ) -> Message:
         open_ids = {notice.id for notice in self._notices.values() if notice.level != ENDED}
         other_open_ids = open_ids - {notice.id for notice in notices}
+        first = notices[0]
         message = compose(
             notices,
             still_open=len(other_open_ids) + situation.open_elsewhere,
@@ -230,6 +266,8 @@ class Outbox:
             public_url=self._settings.public_url,
             news=news,
             caveat=situation.caveat,
+            is_loss_disproved=self._knowledge(first).confirmed.may_have_lost_data and not first.may_have_lost_data,
+            leaves_loss_open=self._leaves_loss_open if self._receiver.is_pager else self._has_pager,
         )
         if message.kind == "success" and situation.is_in_doubt:
             return message._replace(kind="info")
@@ -245,15 +283,43 @@ class Outbox:
             return due.notice.alert_key(self._settings.cluster_name)
         return due.knowledge.alerts[-1]
 
+    @property
+    def _leaves_loss_open(self) -> bool:
+        """Whether the alert about lost data outlasts its incident. With a fixed key, it would mute the next outage."""
+        return self._receiver.is_pager and not self._receiver.fixed_alert
+
+    def _loss_alerts(self, notice: Notice) -> list[str]:
+        """Return the alerts of a notice that only a person may resolve; none if the loss is disproved."""
+        knowledge = self._knowledge(notice)
+        if not (self._leaves_loss_open and notice.may_have_lost_data and knowledge.attempted.may_have_lost_data):
+            return []
+        # A stored notice may lack ``loss_alerts``. Its newest alert also says that writes may be lost.
+        return [alert for alert in knowledge.alerts if alert in knowledge.loss_alerts] or knowledge.alerts[-1:]
+
+    def _has_missed_loss(self, notice: Notice) -> bool:
+        """Return whether an incident with lost data has ended before this pager could be told of the loss."""
+        knowledge = self._knowledge(notice)
+        has_ended_with_loss = notice.level == ENDED and notice.may_have_lost_data and not notice.is_lost
+        is_told = knowledge.confirmed.may_have_lost_data or knowledge.is_muted
+        return self._leaves_loss_open and has_ended_with_loss and not is_told
+
     def _needed_alerts(self, notice: Notice) -> list[str]:
         """Return the alerts of a notice that have to stay open."""
         alerts = self._knowledge(notice).alerts
         # Nobody knows whether a lost incident is over.
         if notice.is_lost:
             return alerts
+        loss_alerts = self._loss_alerts(notice)
         if notice.level == ENDED:
+            return loss_alerts
+        others = [alert for alert in alerts if alert not in loss_alerts]
+        return loss_alerts + others[len(loss_alerts) - _MAX_OPEN_ALERTS :]
+
+    def _alerts_to_close(self, notice: Notice) -> list[str]:
+        if not self._receiver.is_pager:
             return []
-        return alerts[-_MAX_OPEN_ALERTS:]
+        needed = self._needed_alerts(notice)
+        return [alert for alert in self._knowledge(notice).alerts if alert not in needed]
 
     def release_shared_alerts(self) -> None:
         """Keep a notice from closing an alert that another notice still needs. The last one closes it.
@@ -264,10 +330,13 @@ class Outbox:
             return
         notices = self._notices.values()
         needed_by_any = {alert for notice in notices for alert in self._needed_alerts(notice)}
+        # Their notices are about to be dropped, and no other one may close them afterwards.
+        left_to_person = {alert for notice in notices if notice.level == ENDED for alert in self._loss_alerts(notice)}
         for notice in notices:
             needed_only_by_others = needed_by_any.difference(self._needed_alerts(notice))
+            released = needed_only_by_others | left_to_person.difference(self._loss_alerts(notice))
             knowledge = self._knowledge(notice)
-            knowledge.alerts = [alert for alert in knowledge.alerts if alert not in needed_only_by_others]
+            knowledge.alerts = [alert for alert in knowledge.alerts if alert not in released]
 
     def _take_closing(self, now_s: float, situation: Situation) -> Message | None:
         """Return a request that closes an alert of a pager. It wakes nobody, so it uses no quota."""
@@ -277,7 +346,7 @@ class Outbox:
         if self._receiver.fixed_alert and situation.open_elsewhere:
             return None
         for notice in self._notices.values():
-            alerts = self._knowledge(notice).alerts
-            if len(alerts) > len(self._needed_alerts(notice)):
+            alerts = self._alerts_to_close(notice)
+            if alerts:
                 return self._compose([notice], situation)._replace(alert=alerts[0], closes_alert=True)
         return None

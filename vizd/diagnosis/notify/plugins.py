@@ -85,6 +85,9 @@ class Adapter:
 class Pager(Adapter):
     """A service that keeps an alert open until a request with the same key closes it."""
 
+    takes_notes = False
+    """It can add to an alert without opening it."""
+
     def __init__(self, key_attribute: str, *others: str) -> None:
         """Take the names of the plugin's attributes: the one that has the key, and others that are used."""
         self._key_attribute = key_attribute
@@ -134,6 +137,8 @@ class _Signl4(Pager):
 
 
 class _Splunk(Pager):
+    takes_notes = True
+
     def fixed_key(self, plugin: Any) -> str | None:
         # The plugin makes up a key if the URL has none.
         is_made_up = plugin.entity_id == f"{plugin.app_id}/{plugin.routing_key}"
@@ -143,6 +148,7 @@ class _Splunk(Pager):
 class _Opsgenie(Pager):
     """Opsgenie's API. The plugin can change only the alerts that the same object has opened, so not after a restart."""
 
+    takes_notes = True
     priorities = {"failure": 1, "warning": 3, "info": 5, "success": 5}  # noqa: RUF012
 
     def __init__(self, urls_name: str, *, changes_priority: bool) -> None:

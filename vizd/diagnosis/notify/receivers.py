@@ -44,6 +44,7 @@ class Receiver:
     :ivar place: the same for messages and metrics, such as ``2`` or ``2 of file 1``.
     :ivar is_pager: it keeps an alert open until a request with the same key closes it.
     :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
+    :ivar takes_notes: it is a pager that can add to an alert without opening it.
     :ivar service: such as ``Slack``.
     :ivar warning: why the URL probably does not do what its author wants; or ``None``.
     """
@@ -87,6 +88,7 @@ class Receiver:
         """The number of attempts in a row whose TCP connection has timed out."""
         self.is_pager = isinstance(self._adapter, Pager) and self._adapter.closes_alerts(self._parameters)
         self.fixed_alert = self._adapter.fixed_key(plugin) if isinstance(self._adapter, Pager) else None
+        self.takes_notes = isinstance(self._adapter, Pager) and self._adapter.takes_notes
         mistake = self._adapter.mistake(plugin, url, self._parameters) or _lost_recipient(plugin, url)
         if mistake:
             raise ValueError(f"line {line} ({self.service}) {mistake}")

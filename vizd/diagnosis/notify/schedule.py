@@ -86,6 +86,7 @@ class Schedule:
                 settings=settings,
                 is_outage_counted=self._is_outage_counted,
                 on_change=self._note_change,
+                has_pager=any(each.is_pager and not each.fixed_alert for each in receivers),
             )
             for receiver in receivers
         }
@@ -95,7 +96,8 @@ class Schedule:
             self.observe(incident)
         # This news has already waited for a sender.
         for notice in state.notices.values():
-            notice.held_s = None
+            if notice.held_s is not None:
+                self._release(notice)
 
     def _note_change(self) -> None:
         self.has_changed = True
@@ -167,11 +169,12 @@ class Schedule:
     def _update_notice(self, incident: Incident) -> None:
         notice = self._state.notices.setdefault(incident.id, Notice(incident.id))
         stake_before = notice.stake
+        was_only_risk = notice.outage.is_only_risk
         notice.update(incident, self.now_s, self._situation.log_ms)
         self._versions[incident.id] = incident
         if notice.stake.is_worse_than(stake_before):
             self._hold(notice)
-        if notice.stake != stake_before:
+        if notice.stake != stake_before or notice.outage.is_only_risk != was_only_risk:
             self._note_change()
 
     def _merge(self, part_id: str, whole_id: str) -> None:
@@ -263,7 +266,12 @@ class Schedule:
             # The text of the message has the present number.
             notice.outage.shards = max(notice.outage.shards, notice.outage.current)
             if not may_double or notice.may_have_lost_data or self.now_s - held_s >= _MAX_HOLD_S:
-                notice.held_s = None
+                self._release(notice)
+
+    def _release(self, notice: Notice) -> None:
+        notice.held_s = None
+        notice.outage.note_page(self.now_s)
+        self._note_change()
 
     def _advance_outage(self, notice: Notice, incident: Incident) -> None:
         """Change the stake of an outage that has waited long enough for it."""
@@ -276,11 +284,12 @@ class Schedule:
         # A further node may just have died, and the message that first names it must not be good news.
         unreported = set(incident.headline.away_nodes or ()).difference(notice.reported_nodes or ())
         has_evidence = has_evidence and unreported <= self._situation.silenced_nodes
+        was_only_risk = outage.is_only_risk
         is_worse = outage.raise_stake_if_due(self.now_s)
         is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
         if is_worse:
             self._hold(notice)
-        if is_worse or is_better:
+        if is_worse or is_better or outage.is_only_risk != was_only_risk:
             self._note_change()
 
     def _is_outage_counted(self, notice: Notice) -> bool:

@@ -34,6 +34,8 @@ It is longer than an incident waits for its end by default, so that only the end
 _LONG_STOP_S = 16
 """A stop is news after this time, even if writes never counted as back before it. Its start is known only within some
 seconds, and one of 20 s must be reported while it lasts."""
+_LATE_STOP_S = 20
+"""Shards that were reported as at risk page again if they stop for certain this long after that page, or later."""
 
 
 def level_of(severity: str) -> int:
@@ -104,6 +106,9 @@ class Outage(msgspec.Struct):
     :ivar reported_s: when ``stops`` last grew.
     :ivar lower_s: since when there is evidence that the real number has halved.
     :ivar is_recurring: writes keep stopping.
+    :ivar certain_s: since when a shard is known to take no writes, and not only at risk; ``None`` if none is.
+    :ivar paged_s: when the last bad news about the incident went out.
+    :ivar is_only_risk: so far, receivers are told only that shards are at risk.
     """
 
     shards: int = 0
@@ -115,16 +120,22 @@ class Outage(msgspec.Struct):
     reported_s: float = 0
     lower_s: float | None = None
     is_recurring: bool = False
+    certain_s: float | None = None
+    paged_s: float = 0
+    is_only_risk: bool = False
 
     @property
     def has_halved(self) -> bool:
         """Whether the real number is at most half of what receivers are told."""
         return self.shards > 0 and 2 * self.current <= self.shards
 
-    def observe(self, shards: int, now_s: float, *, lasted_s: float = 0, is_recurring: bool = False) -> None:
+    def observe(
+        self, shards: int, now_s: float, *, lasted_s: float = 0, is_recurring: bool = False, is_certain: bool = True
+    ) -> None:
         """Process the number of shards that take no writes now, and raise the stake if that is due.
 
         :param lasted_s: the longest time for which one of them has taken none.
+        :param is_certain: one of them is known to take none.
         """
         has_stopped = shards > 0 and not self.current
         follows_pause = self.ended_s is None or now_s - self.ended_s >= _DIP_S
@@ -137,10 +148,17 @@ class Outage(msgspec.Struct):
             self.ended_s = now_s
         self.current = shards
         self.is_recurring = is_recurring
+        if not (shards and is_certain):
+            self.certain_s = None
+        elif self.certain_s is None:
+            self.certain_s = now_s
         self.raise_stake_if_due(now_s)
 
     def raise_stake_if_due(self, now_s: float) -> bool:
-        """Raise the stake if writes stop after a recovery, for long, or for twice as many shards. Return whether."""
+        """Raise the stake if writes stop after a recovery or a risk, for long, or for twice as many shards.
+
+        Return whether it was raised.
+        """
         if not self.current:
             return False
         is_reported = self.reported_s >= self.began_s
@@ -148,14 +166,27 @@ class Outage(msgspec.Struct):
         growth_s = _RECURRING_GROWTH_S if self.is_recurring else _GROWTH_S
         has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= growth_s
         counts_as_recovered = self.shards == 0
-        if not (counts_as_recovered or (is_long and not is_reported) or has_doubled):
+        is_late_stop = False
+        # The elections with which shards recover stop them for a moment.
+        if self.is_only_risk and self.certain_s is not None and now_s - self.certain_s >= _GROWTH_S:
+            self.is_only_risk = False
+            is_late_stop = self.certain_s - self.paged_s >= _LATE_STOP_S
+        if not (counts_as_recovered or (is_long and not is_reported) or has_doubled or is_late_stop):
             return False
+        if counts_as_recovered:
+            self.is_only_risk = True
         if counts_as_recovered and self.stops:
             self.returns += 1
         self.shards = self.current
         self.stops += 1
         self.reported_s = now_s
+        self.paged_s = now_s
         return True
+
+    def note_page(self, now_s: float) -> None:
+        """Note that bad news goes out. Its text says whether shards have stopped."""
+        self.paged_s = now_s
+        self.is_only_risk = self.is_only_risk and self.certain_s is None
 
     def lower_stake_if_due(self, now_s: float, *, has_evidence: bool, is_ending: bool) -> bool:
         """Lower the stake if the outage has halved, and that has lasted. Return whether it was lowered.

@@ -22,11 +22,13 @@ class Addressee(OldReceiver, Protocol):
     :ivar key: identifies it across restarts.
     :ivar is_pager: it keeps an alert open until a request with the same key closes it.
     :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
+    :ivar takes_notes: it is a pager that can add to an alert without opening it.
     """
 
     key: str
     is_pager: bool
     fixed_alert: str | None
+    takes_notes: bool
 
 
 class State(msgspec.Struct):

@@ -21,6 +21,17 @@ class FlushUnfinishedTests(SynchronousTestCase):
         self.cluster.complete_flush()
         self.assertEqual(self.findings(), [False])
 
+    def test_only_its_own_completion_disproves_the_loss(self) -> None:
+        for is_later_flush in False, True:
+            self.setUp()
+            self.cluster.talk(32)
+            if is_later_flush:
+                self.cluster.start_flush()
+            self.cluster.complete_flush()
+            self.cluster.talk(160)
+            incident = self.cluster.one()
+            self.assertEqual((incident.open, incident.impact.may_have_lost_data), (False, is_later_flush))
+
     def test_a_large_flush_has_more_time(self) -> None:
         self.cluster.complete_flush()
         self.cluster.start_flush(mib=64)

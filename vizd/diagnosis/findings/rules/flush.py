@@ -22,7 +22,9 @@ class FlushUnfinished(Rule):
     name = "flush-unfinished"
     severity = "critical"
     symbol = "noleader"
-    traits = Traits(precedence=4, may_lose_data=True, loses_data_at_start=True, course="lost keys")
+    traits = Traits(
+        precedence=4, may_lose_data=True, loses_data_at_start=True, recovery_keeps_data=True, course="lost keys"
+    )
     wording = Wording(
         title="[a flush|flushes] of {engine} did not finish",
         ended="[a flush|flushes] of {engine} did not finish in time",
