@@ -212,6 +212,17 @@ class WebhookTests(ServiceCase):
         self.assertEqual(self.requested_path("form://h.invalid/hook?attach-as=file"), "/hook")
         self.assertEqual(self.requested_path("json://h.invalid/hook?attach-as=file"), "/hook?attach-as=file")
 
+    def test_json_gets_the_facts_in_a_field_that_the_url_can_rename_or_remove(self) -> None:
+        facts = {"id": "x", "nodes": [2]}
+        for query, expected in (
+            (":team=db", {"team": "db", "vizd": facts}),
+            (":vizd=incident", {"incident": facts}),
+            (":vizd=", {}),
+        ):
+            post = self.post(f"json://h.invalid/?{query}", OPENING._replace(routing=facts))
+            of_apprise = {"version": "1.0", "title": OPENING.title, "message": OPENING.body, "type": "failure"}
+            self.assertEqual(post, {**of_apprise, "attachments": [], **expected})
+
     def test_a_token_is_sent_in_the_query_or_in_a_header_as_the_manual_says(self) -> None:
         for scheme in WEBHOOK_SCHEMES:
             receiver = self.receiver(f"{scheme}://h.invalid/hook?-token=k7&+Authorization=Bearer%20k8")
@@ -239,6 +250,19 @@ class ChatTests(ServiceCase):
             [text] = parse_qs(self.requests[-1].body)["Body"]
             self.assertTrue(text.startswith(OPENING.title) and text.endswith(end), text)
             self.assertEqual(len(text) <= 160, not query)
+
+    def test_the_id_survives_in_a_short_message_even_after_a_long_title(self) -> None:
+        receiver = self.receiver(f"twilio://AC{'a' * 32}:{'b' * 32}@15550100001/15550100002")
+        id_line = "\n\nIncident: node-dead.node-2.113"
+        for title, link, end in (
+            ("Title", "", id_line),
+            ("Title", f"\n\n{LINK}", LINK),
+            ("Title " * 12, f"\n\n{LINK}", id_line),
+            ("Title " * 30, f"\n\n{LINK}", id_line),
+        ):
+            receiver.send(OPENING._replace(title=title.strip(), body="word " * 150 + id_line + link))
+            [text] = parse_qs(self.requests[-1].body)["Body"]
+            self.assertTrue(text.startswith("Title") and text.endswith(end) and len(text) <= 160, text)
 
     def test_teams_gets_the_request_at_the_url_that_it_shows(self) -> None:
         paths = (TEAMS_PATH, TEAMS_PATH.replace("/cu/08", ""))

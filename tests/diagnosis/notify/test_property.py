@@ -34,7 +34,7 @@ RECEIVERS = (
     FakeReceiver("keyed", is_pager=True, fixed_alert="one key", takes_notes=True),
     FakeReceiver("without notes", is_pager=True),
 )
-HEADLINE = re.compile(r"^(CRITICAL|BETTER|ENDED): (x\d+)(?: stops (\d+))?\.$", re.MULTILINE)
+HEADLINE = re.compile(r"^(CRITICAL|BETTER|ENDED): (x\d+)(?: stops (\d+))?\.(?: \(\2\))?$", re.MULTILINE)
 
 
 def most_messages(seconds: float) -> float:

@@ -274,3 +274,4 @@ class ReceiverTests(SynchronousTestCase):
         )
         self.assertEqual(good.titles(1), ["TEST: norikv-vizd can reach you."])
         self.assertEqual(len(good.posts[0]["title"] + good.posts[0]["message"]), 950)
+        self.assertEqual(good.posts[0]["vizd"]["id"], "test")

@@ -85,6 +85,8 @@ class ContentTests(ScheduleCase):
                 "It began at 05:46:40 UTC on 2025-12-06.",
                 "What to do: Start db-2 or db-3. One of them is enough for all 12 shards to take writes again.",
                 "",
+                f"Incident: {cluster.one().id}",
+                "",
                 link,
             ],
         )
@@ -101,9 +103,31 @@ class ContentTests(ScheduleCase):
                 "It began at 05:46:40 UTC on 2025-12-06. It lasted 10 s.",
                 "What to do: Look at the logs of db-2 and db-3 around 05:46:40 UTC.",
                 "",
+                f"Incident: {cluster.one().id}",
+                "",
                 link,
             ],
         )
+
+    def test_each_incident_is_named_by_its_id_without_a_link_too(self) -> None:
+        self.start(settings=Settings())
+        body = self.message(replace(opened("x.1"), rest="word " * 300), opened("y.2")).body
+        self.assertTrue(body.endswith("…\n\nIncident: x.1"), body)
+        self.assertIn("\nENDED: y.2. (y.2)\n", self.message(ended("x.1"), ended("y.2")).body)
+
+    def test_a_program_gets_the_facts_of_each_incident(self) -> None:
+        facts = {"merged_ids": (), "severity": "critical", "nodes": (2,), "shards": (0,), "from_ms": 0}
+        x = {**facts, "id": "x", "state": "open", "to_ms": None, "link": "https://viz.example/?incident=x"}
+        y = {**facts, "id": "y", "state": "ended", "to_ms": 5_000, "link": "https://viz.example/?incident=y"}
+        self.message(opened("y"))
+        self.assertEqual(self.message(opened("x"), ended("y")).routing, {**x, "cluster": "prod-eu", "others": [y]})
+        self.schedule.end_lost(())
+        self.assertEqual(self.message().routing["state"], "unknown")
+
+    def test_a_program_learns_which_incidents_have_merged(self) -> None:
+        self.message(opened("x"), opened("y"))
+        self.during(1, ended("x", part_of="y"))
+        self.assertEqual(self.message(ended("y")).routing["merged_ids"], ("x",))
 
     def test_a_second_death_that_stops_writes_is_sent(self) -> None:
         cluster = self.follow()
@@ -140,7 +164,7 @@ class ContentTests(ScheduleCase):
     def test_a_long_message_keeps_its_link_and_fits_each_service(self) -> None:
         message = self.message(*(replace(opened(f"{each}"), title="x" * 300, rest="y" * 900) for each in range(9)))
         self.assertLess(len(message.title + message.body), 1_000)
-        self.assertTrue(message.body.endswith("…\n\nhttps://viz.example/?incident=0"))
+        self.assertTrue(message.body.endswith("…\n\nIncident: 0\n\nhttps://viz.example/?incident=0"))
 
 
 class StakeTests(ScheduleCase):

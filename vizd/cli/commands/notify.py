@@ -2,6 +2,7 @@
 
 import secrets
 import sys
+import time
 from pathlib import Path
 
 import click
@@ -27,7 +28,9 @@ def notify_test(options: CommonOptions, file: str) -> None:
     """
     # Imported here because Apprise is slow to load.
     from vizd.diagnosis.notify.message import MAX_MESSAGE_CHARACTERS, Message
+    from vizd.diagnosis.notify.notice import Notice
     from vizd.diagnosis.notify.receivers_file import read_receivers
+    from vizd.diagnosis.notify.routing import routing_of
 
     try:
         receivers = read_receivers(Path(file))
@@ -39,7 +42,10 @@ def notify_test(options: CommonOptions, file: str) -> None:
     body_length = MAX_MESSAGE_CHARACTERS - len(_TITLE)
     filler_count = (body_length - len(_BODY)) // len(_FILLER)
     body = (_BODY + _FILLER * filler_count).ljust(body_length, ".")
-    sample = Message(_TITLE, body, kind="failure", alert=alert_key)
+    # A webhook that refuses unknown fields has to fail now, and not in an outage.
+    notice = Notice("test", severity="critical", from_ms=time.time_ns() // 1_000_000)
+    routing = routing_of([notice], cluster_name=None, public_url=None)
+    sample = Message(_TITLE, body, kind="failure", alert=alert_key, routing=routing)
     output = Output(options.is_json)
     has_failed = False
     for receiver in receivers:

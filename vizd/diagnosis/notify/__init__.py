@@ -6,6 +6,7 @@ These modules decide what is sent, and when. They have no clock and no I/O.
 - ``notice`` keeps the text about one incident, and ``stake`` how bad the incident is. ``relapse`` detects
   that it is critical again after a long calm.
 - ``outbox`` compares this with what one receiver has confirmed, and ``message`` puts the difference into words.
+  ``routing`` has its facts for programs.
 - ``pace`` limits the number of messages to a receiver.
 
 These modules send the messages.
@@ -14,7 +15,7 @@ These modules send the messages.
 - ``transport`` takes the messages of the dispatchers, and counts the results.
 - ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
   ``state_v1`` converts its first format.
-- ``receivers`` and ``pagers`` send one message with Apprise. ``thread`` keeps that off the reactor.
+- ``receivers`` and ``plugins`` send one message with Apprise. ``receivers_file`` reads their URLs.
 - ``attempt`` and ``connection_errors`` find out why a message has failed.
 
 Three more modules report problems of the daemon itself: ``stale_alarm``, ``certificate_alarm`` and ``heartbeat``.

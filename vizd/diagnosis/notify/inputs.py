@@ -14,12 +14,14 @@ class Settings:
     :ivar repeat_s: the time until a reminder about a critical incident; 0 for none.
     :ivar cluster_name: starts the title of each message.
     :ivar public_url: the address of the page, for a link to the incident.
+    :ivar names_ids: messages name the id of their incident, because ``vizctl`` knows it.
     """
 
     severity: str = "critical"
     repeat_s: float = 0
     cluster_name: str | None = None
     public_url: str | None = None
+    names_ids: bool = True
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,14 +3,14 @@
 import re
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
-from typing import Literal, NamedTuple
-from urllib.parse import quote
+from typing import Any, Literal, NamedTuple
 
 from vizd.diagnosis.notify.notice import Notice
+from vizd.diagnosis.notify.routing import link_of, routing_of
 from vizd.diagnosis.notify.stake import ENDED, level_of, severity_of
 from vizd.diagnosis.verdicts.phrases import inflected
 
-__all__ = ["MAX_MESSAGE_CHARACTERS", "Message", "News", "compose", "shortened_body"]
+__all__ = ["MAX_MESSAGE_CHARACTERS", "Message", "News", "compose", "shortened"]
 
 _Kind = Literal["failure", "warning", "info", "success"]
 _KINDS_BY_LEVEL: Mapping[int, _Kind] = {level_of("critical"): "failure", level_of("warning"): "warning"}
@@ -21,7 +21,7 @@ MAX_MESSAGE_CHARACTERS = 950
 _MAX_LISTED = 5
 """A message about several incidents lists at most so many others, so that it stays within its size."""
 _MAX_LISTED_CHARACTERS = 80
-"""For the line about each of these."""
+"""For the title of each of these."""
 _MARKUP = re.compile(
     r"""
       [@<>*`~|\\\[\]]   # the start of a mention, a link or a style
@@ -33,8 +33,8 @@ _MARKUP = re.compile(
 )
 _EMOJI = re.compile(r":(?!\d\d:)(?=[\w+-]+:)")
 """Matches the first colon of ``:name:``, but not that of a time such as 14:31:58."""
-_LINK = re.compile(r"\n\nhttps?://\S+\Z")
-"""Matches the last paragraph of a body, if that is the link."""
+_FOOTER = re.compile(r"(?P<id>\n\nIncident: \S+)?(?P<link>\n\nhttps?://\S+)?\Z")
+"""Matches the last paragraphs of a body: the id of its incident, and the link. Both can be missing."""
 _LOSS_ALERT_STAYS = "The pager's alert about lost writes stays open. Check the data, and resolve it yourself."
 _ZERO_WIDTH_SPACE = "\u200b"
 
@@ -61,6 +61,7 @@ class Message(NamedTuple):
     :ivar alert: the key of the alert that it belongs to in a pager.
     :ivar closes_alert: a pager resolves that alert.
     :ivar is_update: it only adds to that alert, and should not page anyone.
+    :ivar routing: the facts for a program, from ``routing_of``.
     """
 
     title: str
@@ -69,6 +70,7 @@ class Message(NamedTuple):
     alert: str = ""
     closes_alert: bool = False
     is_update: bool = False
+    routing: Mapping[str, Any] | None = None
 
 
 def compose(
@@ -77,6 +79,7 @@ def compose(
     still_open: int,
     cluster_name: str | None,
     public_url: str | None,
+    names_ids: bool = True,
     news: Mapping[str, News] | None = None,
     caveat: str = "",
     is_loss_disproved: bool = False,
@@ -85,6 +88,7 @@ def compose(
     """Return one message that describes the first of some incidents, and lists the others.
 
     :param still_open: the number of open incidents that are not due.
+    :param names_ids: the text names the id of each incident.
     :param news: by the id of a notice. By default, an incident is new or has ended.
     :param caveat: the first line, if the knowledge of the daemon is old.
     :param is_loss_disproved: the receiver was told that the first incident may have lost data, and it has not.
@@ -104,12 +108,12 @@ def compose(
     about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and has_ended_loss else ""
     change = _change(first, first_news, is_loss_disproved)
     lines = [line for line in (caveat, change, about_alert, *first.lines, *first.advice) if line]
-    lines += _lines_about_others(others, news, still_open)
-    link = ""
+    lines += _lines_about_others(others, news, still_open, names_ids)
+    footer = f"\n\nIncident: {first.incident_id}" if names_ids else ""
     if public_url:
-        link = f"\n\n{public_url}/?incident={quote(first.incident_id, safe='')}"
-    # Only the text is shortened, so that the link works.
-    text = _shortened(_plain("\n".join(lines)), MAX_MESSAGE_CHARACTERS - len(title) - len(link))
+        footer += f"\n\n{link_of(first, public_url)}"
+    # Only the text is shortened, so that the id and the link work.
+    text = _shortened(_plain("\n".join(lines)), MAX_MESSAGE_CHARACTERS - len(title) - len(footer))
 
     kind: _Kind
     if all(notice.has_recovered for notice in due) and not still_open and not caveat:
@@ -120,23 +124,43 @@ def compose(
         kind = _KINDS_BY_LEVEL.get(first.level, "info")
     return Message(
         title=title,
-        body=text + link,
+        body=text + footer,
         kind=kind,
         alert=first.alert_key(cluster_name),
         closes_alert=first.level == ENDED and not first.is_lost,
         is_update=first_news in (News.BETTER, News.END),
+        routing=routing_of(due, cluster_name, public_url),
     )
 
 
-def shortened_body(body: str, limit: int) -> str:
-    """Return a body with at most so many characters, from 1 on. Its link stays whole, or is left out."""
+def shortened(message: Message, room: int, *, counts_title: bool) -> Message:
+    """Return a message whose body has at most so many characters, but at least one.
+
+    The link stays if it needs at most half of the room. Otherwise the id stays, if need be in the place of a part of
+    the title.
+
+    :param counts_title: the title needs a part of the room.
+    """
+    title = message.title
+    body = message.body
+    limit = room - len(title) if counts_title else room
     if len(body) <= limit:
-        return body
-    text = _LINK.sub("", body)
-    link = body[len(text) :]
-    if 2 * len(link) > limit:
-        return _shortened(text, limit)
-    return _shortened(text, limit - len(link)) + link
+        return message
+    found = _FOOTER.search(body)
+    assert found is not None  # noqa: S101 -- it matches an empty text
+    id_line, link = found.groups(default="")
+    if 2 * len(id_line + link) <= limit:
+        footer = id_line + link
+    elif link and 2 * len(link) <= limit:
+        # The link contains the id.
+        footer = link
+    else:
+        footer = id_line if 2 * len(id_line) <= room else ""
+    if counts_title and footer and limit <= len(footer):
+        limit = len(footer) + 1
+        title = _shortened(title, room - limit)
+    text = _shortened(body[: found.start()], max(1, limit - len(footer)))
+    return message._replace(title=title, body=text + footer)
 
 
 def _default_news(notice: Notice) -> News:
@@ -169,13 +193,16 @@ def _change(notice: Notice, news: News, is_loss_disproved: bool) -> str:
     return ""
 
 
-def _lines_about_others(others: Sequence[Notice], news: Mapping[str, News], still_open: int) -> list[str]:
+def _lines_about_others(
+    others: Sequence[Notice], news: Mapping[str, News], still_open: int, names_ids: bool
+) -> list[str]:
     """Return a paragraph that lists the further incidents that are due, and one that counts those that are not."""
     lines = []
     if others:
         lines += ["", f"{len(others):,} more:"]
         for notice in others[:_MAX_LISTED]:
-            lines.append(_shortened(_headline(notice, news[notice.id]), _MAX_LISTED_CHARACTERS))
+            headline = _shortened(_headline(notice, news[notice.id]), _MAX_LISTED_CHARACTERS)
+            lines.append(f"{headline} ({notice.incident_id})" if names_ids else headline)
         if len(others) > _MAX_LISTED:
             lines.append("...")
     if still_open:

@@ -4,7 +4,7 @@ Such a ``Notice`` is stored, so it outlasts the incident in the log.
 """
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 
 import msgspec
@@ -24,6 +24,8 @@ _BACK_S = 60
 """A node that fails again within this time of its return has the same fault."""
 _BACK_FROM_LOOP_S = 115
 """The same in a restart loop. The end of a node that has worked for 2 minutes always pages."""
+_MAX_MERGED_IDS = 100
+"""An incident that lasts for days can absorb further ones. So many of their ids are kept, which limits a message."""
 _ENDED_MARK = ".ended-"
 """Follows the id of the incident in that of a notice that ``release_id`` has renamed."""
 
@@ -76,6 +78,8 @@ class Notice(msgspec.Struct):
     :ivar reported_nodes: the nodes whose failure is no news, each with the time of its return, or ``None`` while it is
         away. It is ``None`` itself until ``follow_nodes`` has seen the incident critical.
     :ivar relapses: decides when a critical problem is news again.
+    :ivar severity: the highest so far; ``None`` if a stored notice lacks it.
+    :ivar merged_ids: the incidents with a notice that have become a part of this one, and so get no end of their own.
     """
 
     id: str
@@ -98,6 +102,10 @@ class Notice(msgspec.Struct):
     setbacks: int = msgspec.field(default=0, name="deaths")
     reported_nodes: dict[int, float | None] | None = None
     relapses: RelapseDetector = msgspec.field(default_factory=RelapseDetector)
+    severity: str | None = None
+    shards: tuple[int, ...] = ()
+    to_ms: int | None = None
+    merged_ids: tuple[str, ...] = ()
 
     @property
     def incident_id(self) -> str:
@@ -157,7 +165,10 @@ class Notice(msgspec.Struct):
             self.ended_s = now_s
             self.has_timed_out = incident.headline.has_timed_out
         self.from_ms = incident.from_ms
+        self.to_ms = incident.to_ms
+        self.severity = max(self.severity or incident.severity, incident.severity, key=level_of)
         self.nodes = incident.nodes
+        self.shards = incident.shards
         self.may_have_lost_data = impact.may_have_lost_data
         self.is_only_possible = impact.is_only_possible
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
@@ -244,6 +255,10 @@ class Notice(msgspec.Struct):
             if ENDED in (knowledge.attempted.level, knowledge.confirmed.level):
                 knowledge.confirmed = NOTHING
                 knowledge.attempted = NOTHING
+
+    def add_merged_ids(self, ids: Iterable[str]) -> None:
+        """Note incidents that have become a part of this one."""
+        self.merged_ids = tuple(dict.fromkeys([*self.merged_ids, *ids]))[-_MAX_MERGED_IDS:]
 
     def include(self, part: "Notice", shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""

@@ -264,6 +264,7 @@ class Outbox:
             still_open=len(other_open_ids) + situation.open_elsewhere,
             cluster_name=self._settings.cluster_name,
             public_url=self._settings.public_url,
+            names_ids=self._settings.names_ids,
             news=news,
             caveat=situation.caveat,
             is_loss_disproved=self._knowledge(first).confirmed.may_have_lost_data and not first.may_have_lost_data,

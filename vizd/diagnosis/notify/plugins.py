@@ -16,7 +16,7 @@ from urllib.parse import quote, unquote
 import apprise
 import requests
 
-from vizd.diagnosis.notify.message import Message, shortened_body
+from vizd.diagnosis.notify.message import Message, shortened
 from vizd.diagnosis.notify.pace import MAX_RETRY_AFTER_S
 from vizd.util.private_names import require_names
 
@@ -28,6 +28,7 @@ _MAIL_TLS_PORT = 465
 _MAIL_STARTTLS_PORTS = (25, 587)
 _LOGIN_AND_PORT_PARAMETERS = ("user", "password", "pass", "port")
 """Apprise reads these from the query of any URL, but a plugin does not list them among its options."""
+_ROUTING_FIELD = "vizd"
 _DROPPED_RECIPIENT = re.compile(r"Dropp(?:ed|ing) invalid (?!.*\bReply[ -]To\b)")
 """Matches the log line of a plugin that leaves out a recipient of its URL."""
 
@@ -74,12 +75,13 @@ class Adapter:
             plugin.priority = self.priorities[message.kind]
         # The text has no markup, so it is valid Markdown. A conversion would put backslashes into its link.
         body_format = "markdown" if plugin.resolve_format("text") == "markdown" else "text"
-        body = message.body
         if "overflow" not in parameters:
-            body = shortened_body(body, _room_for_body(plugin, message.title))
+            message = _fitted(message, plugin)
             # This shortens a long title, and a text that has grown by its conversion to HTML.
             plugin.overflow_mode = apprise.OverflowMode.TRUNCATE
-        return bool(plugin.notify(body=body, title=message.title, notify_type=message.kind, body_format=body_format))
+        return bool(
+            plugin.notify(body=message.body, title=message.title, notify_type=message.kind, body_format=body_format)
+        )
 
 
 class Pager(Adapter):
@@ -289,6 +291,17 @@ class _Webhook(Adapter):
         return has_prefix or name.strip().lower() in options
 
 
+class _JsonWebhook(_Webhook):
+    attributes = (*_Webhook.attributes, "payload_extras")
+
+    def send(self, plugin: Any, message: Message, parameters: _Parameters) -> bool:
+        # As for the fields of Apprise, ``?:vizd=NAME`` renames it, and ``?:vizd=`` removes it.
+        name = plugin.payload_extras.pop(_ROUTING_FIELD, _ROUTING_FIELD)
+        if name and message.routing is not None:
+            plugin.payload_extras[name] = message.routing
+        return super().send(plugin, message, parameters)
+
+
 ADAPTERS: dict[str, Adapter] = {
     "pagerduty": Pager("dedup", "action"),
     "opsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
@@ -306,7 +319,7 @@ ADAPTERS: dict[str, Adapter] = {
     "tgram": _Telegram(),
     "mailto": _Email(),
     "ntfy": _Ntfy(),
-    "json": _Webhook(),
+    "json": _JsonWebhook(),
     "form": _Webhook(),
     "xml": _Webhook(),
 }
@@ -378,9 +391,10 @@ def _with_mail_server(url: str) -> str:
     return f"{url}{separator}smtp={parts['host']}"
 
 
-def _room_for_body(plugin: Any, title: str) -> int:
-    """Return how many characters of a body the service accepts with this title; at least 1."""
+def _fitted(message: Message, plugin: Any) -> Message:
+    """Return a message that is shortened to the limit of the service."""
     room: int = plugin.body_maxlen
-    if plugin.title_maxlen <= 0 or plugin.overflow_amalgamate_title:
-        room -= len(title) + max(_TITLE_MARKUP_CHARACTERS, plugin.overflow_buffer)
-    return max(1, room)
+    counts_title = plugin.title_maxlen <= 0 or plugin.overflow_amalgamate_title
+    if counts_title:
+        room -= max(_TITLE_MARKUP_CHARACTERS, plugin.overflow_buffer)
+    return shortened(message, room, counts_title=counts_title)

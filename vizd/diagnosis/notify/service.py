@@ -74,9 +74,10 @@ class Notifier(Service):
             clocks=self._clocks,
             on_start=lambda _: _report_start(receivers),
         )
+        # The other messages have no link and no id, because the log has no such incident.
+        local_settings = replace(settings, public_url=None, names_ids=False)
         stale_dispatcher = Dispatcher(
-            # These messages have no link, because the page has no such incident.
-            settings=replace(settings, public_url=None),
+            settings=local_settings,
             source=stale_source,
             store=stale_store,
             receivers=receivers,
@@ -87,7 +88,7 @@ class Notifier(Service):
         certificate_alarm = CertificateAlarm(socket.gethostname())
         certificate_dispatcher = Dispatcher(
             # The warning is always sent, because the critical message comes too late to prevent anything.
-            settings=replace(settings, public_url=None, severity="warning"),
+            settings=replace(local_settings, severity="warning"),
             source=CertificateSource(folds, staleness, certificate_alarm, expiries=expiries, wall_ms=wall_ms),
             store=certificate_store,
             # These receivers use one alert for all incidents. If this warning kept it open, an outage would not page.
