@@ -9,7 +9,7 @@ from unittest import TestCase
 
 
 class MailSession(socketserver.StreamRequestHandler):
-    """Refuses each password, and the address ``gone``."""
+    """Refuses each password, and the addresses in ``refused`` of its server."""
 
     def handle(self) -> None:
         # A client that has timed out is gone.
@@ -19,15 +19,25 @@ class MailSession(socketserver.StreamRequestHandler):
     def _converse(self) -> None:
         answers = {b"EHLO": b"250-hello\r\n250 AUTH PLAIN", b"AUTH": b"535 wrong", b"QUIT": b"221 bye"}
         self.wfile.write(b"220 hello\r\n")
+        recipients: list[str] = []
         for line in self.rfile:
             command = line[:4].upper()
+            answer = answers.get(command, b"250 ok")
+            if command == b"MAIL":
+                recipients = []
+            if command == b"RCPT":
+                name = line.decode().partition("<")[2].partition("@")[0]
+                if name in self.server.refused:
+                    answer = b"550 unknown"
+                else:
+                    recipients.append(name)
             if command == b"DATA":
                 self.wfile.write(b"354 go on\r\n")
                 while self.rfile.readline() not in (b".\r\n", b""):
                     pass
                 self.server.mail_count += 1
+                self.server.recipients += recipients
                 self.server.before_confirming()
-            answer = b"550 unknown" if b"<gone@" in line else answers.get(command, b"250 ok")
             self.wfile.write(answer + b"\r\n")
 
 
@@ -36,6 +46,8 @@ class MailServer(socketserver.ThreadingTCPServer):
 
     :ivar mail_count: the mails that it has received, whether or not it has confirmed them.
     :ivar before_confirming: is called for each of them, and can delay the answer.
+    :ivar recipients: those of all these mails. Each is the part of its address before the ``@``.
+    :ivar refused: the recipients that it refuses.
     """
 
     daemon_threads = True
@@ -45,6 +57,8 @@ class MailServer(socketserver.ThreadingTCPServer):
         if tls is not None:
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.mail_count = 0
+        self.recipients: list[str] = []
+        self.refused = {"gone"}
         self.before_confirming: Callable[[], object] = lambda: None
         self.port = self.server_address[1]
         self.address = f"127.0.0.1:{self.port}"

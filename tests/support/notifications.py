@@ -57,6 +57,7 @@ class FakeReceiver:
     is_pager: bool = False
     fixed_alert: str | None = None
     takes_notes: bool = False
+    identity: str | None = None
 
     def alert_key_v1(self, title: str) -> str | None:
         return f"key of {title}" if self.is_pager else None

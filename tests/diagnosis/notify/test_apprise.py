@@ -14,6 +14,7 @@ import requests
 from requests.adapters import HTTPAdapter
 from twisted.trial.unittest import SynchronousTestCase
 
+from vizd.diagnosis.notify.audience import Audience
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.plugins import ADAPTERS, Pager
 from vizd.diagnosis.notify.receivers import Receiver
@@ -149,6 +150,34 @@ class PagerTests(ServiceCase):
             self.assertEqual(self.receiver(url).fixed_alert, "mine")
             self.assertIn("mine", self.post(url, OPENING._replace(kind="warning")).values())
         self.assertEqual({self.receiver(url).fixed_alert for url in (*BY_KEY, *BY_ALIAS)}, {None})
+
+    def test_options_change_no_identity_but_a_fixed_key_does(self) -> None:
+        urls = [*BY_KEY, *BY_ALIAS]
+        identities = [self.receiver(url).identity for url in urls]
+        self.assertEqual([self.receiver(f"{url}?rto=20&image=no&tags=db").identity for url in urls], identities)
+        fixed = [self.receiver(f"{url}?dedup=a&alias=a&entity_id=a").identity for url in urls]
+        self.assertEqual(len({*identities, *fixed}), 2 * len(urls))
+
+    def test_another_host_key_or_recipient_is_another_identity(self) -> None:
+        other = UUID.replace("a", "b")
+        urls = (
+            *("pagerduty://a@b", "pagerduty://c@b", "pagerduty://a@b?region=eu"),
+            *(f"opsgenie://{UUID}", f"opsgenie://{other}", f"opsgenie://{UUID}/@anna"),
+            *(f"goalert://h.invalid/{UUID}", f"goalert://i.invalid/{UUID}", f"goalert://h.invalid/{UUID}/{other}"),
+            *("splunk://a@abc123", "splunk://b@abc123"),
+        )
+        self.assertEqual(len({self.receiver(url).identity for url in urls}), len(urls))
+
+    def test_a_message_can_be_for_some_keys_of_a_pager(self) -> None:
+        keys = [UUID, UUID.replace("a", "b")]
+        receiver = self.receiver(f"goalert://h.invalid/{'/'.join(keys)}")
+        self.patch(time, "sleep", lambda seconds: None)
+        self.pauses_s.append(0)
+        accepted = receiver.attempt(OPENING).accepted
+        for key, is_rest in zip(keys, (True, False), strict=True):
+            self.requests.clear()
+            self.assertIsNone(receiver.send(OPENING._replace(audience=Audience(accepted, is_rest))))
+            self.assertEqual([each.headers["Authorization"] for each in self.requests], [f"Bearer {key}"])
 
     def test_an_action_in_the_url_counts(self) -> None:
         url = "pagerduty://a@b?action=trigger"

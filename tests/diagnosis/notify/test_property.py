@@ -124,6 +124,9 @@ class Surroundings:
         await deferLater(self.night.clock, self.night.random.choice([0.1, 0.1, 2]))
         return attempt
 
+    def report_sent(self, receiver: FakeReceiver) -> None:
+        pass
+
     def report_dropped(self, receiver: FakeReceiver, count: int) -> None:
         pass
 

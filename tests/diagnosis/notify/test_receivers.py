@@ -21,6 +21,7 @@ from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.diagnosis.notify.attempt import Attempt, observe_attempt, watch_libraries
+from vizd.diagnosis.notify.audience import RecipientTracker
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.plugins import load_plugin
 from vizd.diagnosis.notify.receivers import Receiver
@@ -208,12 +209,12 @@ class ReceiverTests(SynchronousTestCase):
         first.headers["Location"] = f"http://127.0.0.1:{second.port}/"
         second.headers["Location"] = f"http://127.0.0.1:{target.port}/"
 
-        def reject_the_answer(_note_accepted: object) -> bool:
+        def reject_the_answer() -> bool:
             requests.post(f"http://127.0.0.1:{first.port}/", json={}, timeout=TIMEOUT_S)
             return False
 
         watch_libraries()
-        attempt = observe_attempt(reject_the_answer, trusts_redirects=True)
+        attempt = observe_attempt(reject_the_answer, RecipientTracker(), trusts_redirects=True)
         self.assertEqual((len(target.posts), attempt.error), (1, "it did not accept the message"))
 
     def test_retry_after_is_read_as_seconds_or_as_a_date(self) -> None:

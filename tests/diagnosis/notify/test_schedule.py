@@ -668,6 +668,41 @@ class RestartTests(ScheduleCase):
         self.assertEqual(earlier.now_s, self.now_s)
 
 
+class EditedUrlTests(ScheduleCase):
+    def start_with(self, identities: dict[str, str], *incidents: Incident) -> None:
+        """Restart with a pager for each key."""
+        pagers = [FakeReceiver(key, is_pager=True, identity=identity) for key, identity in identities.items()]
+        self.schedule = Schedule(SETTINGS, pagers, self.schedule.encode(), incidents, self.now_s)
+
+    def requests(self, key: str, *versions: Incident) -> list[tuple[str, bool]]:
+        self.receiver = key
+        return [(each.alert, each.closes_alert) for each in self.during(5, *versions)]
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_with({"old": "on call"})
+        [(self.alert, _)] = self.requests("old", opened("x"))
+
+    def test_a_pager_with_other_options_is_not_paged_again_and_closes_its_alert(self) -> None:
+        self.start_with({"new": "on call"}, opened("x"))
+        self.assertEqual(self.requests("new") + self.requests("new", ended("x")), [(self.alert, True)])
+
+    def test_that_holds_after_a_start_without_its_line(self) -> None:
+        self.start_with({"other": "managers"}, opened("x"))
+        self.start_with({"other": "managers", "new": "on call"}, ended("x"))
+        self.assertEqual(self.requests("new"), [(self.alert, True)])
+
+    def test_another_destination_is_paged(self) -> None:
+        self.start_with({"new": "managers"}, opened("x"))
+        self.assertEqual(self.requests("new"), [(self.alert, False)])
+
+    def test_two_lines_never_share_what_one_has_got(self) -> None:
+        for keys in ("old", "added"), ("edited", "added"):
+            self.setUp()
+            self.start_with(dict.fromkeys(keys, "on call"), opened("x"))
+            self.assertEqual([self.requests(key) for key in keys], [[], [(self.alert, False)]])
+
+
 class RepeatedIdTests(ScheduleCase):
     """The incident ``x`` has ended. The receiver ``other`` has not confirmed that, so its notice still exists."""
 

@@ -65,7 +65,8 @@ class NotifierTests(SharedCase):
             good.titles(1)
         self.assertEqual((good.titles(1), hanging.titles(1), failing.titles(2)[:2]), ([DIED], [DIED], [DIED, DIED]))
         [incident] = first.get("/api/incidents")[1]["incidents"]
-        self.assertIn(f"Start db-2.\n\nhttps://v.example/?incident={incident['id']}", good.posts[0]["message"])
+        footer = f"Incident: {incident['id']}\n\nhttps://v.example/?incident={incident['id']}"
+        self.assertIn(f"Start db-2.\n\n{footer}", good.posts[0]["message"])
         first.wait_for(r"could not send to line 2 \(JSON\): it answered with HTTP status 500")
         with urlopen(f"http://127.0.0.1:{first.http_port}/metrics", timeout=TIMEOUT_S) as answer:
             metrics = answer.read().decode()
@@ -121,10 +122,10 @@ class NotifierTests(SharedCase):
 
     def test_check_warns_about_a_url_that_is_probably_a_mistake(self) -> None:
         path = Path(self.mktemp()).absolute()
-        path.write_text("ntfy://shorthost")
-        done = run_to_end("--check", f"--notify-file={path}")
+        path.write_text("mailto://127.0.0.1:9?from=vizd@b.example")
+        done = run_to_end("--check", f"--notify-file={path}", f"--data-dir={path}.data")
         self.assertEqual(done.returncode, 0)
-        self.assertIn("warning: --notify-file: line 1 (ntfy) posts to a topic of the public server", done.stderr)
+        self.assertIn("warning: --notify-file: line 1 (E-Mail) has no recipient", done.stderr)
 
     def test_apprise_is_only_loaded_with_a_file(self) -> None:
         code = "import sys, vizd.tap, vizd.service, vizd.cli.main; sys.exit('apprise' in sys.modules)"

@@ -16,6 +16,7 @@ class _Receiver:
     is_pager: bool = False
     fixed_alert: str | None = None
     takes_notes: bool = False
+    identity: str | None = None
 
 
 class Messages:

@@ -7,6 +7,7 @@ These modules decide what is sent, and when. They have no clock and no I/O.
   that it is critical again after a long calm.
 - ``outbox`` compares this with what one receiver has confirmed, and ``message`` puts the difference into words.
   ``routing`` has its facts for programs.
+- ``groups`` gives the recipients of one receiver several outboxes while some of them fail. ``audience`` names them.
 - ``pace`` limits the number of messages to a receiver.
 
 These modules send the messages.

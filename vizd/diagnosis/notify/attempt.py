@@ -1,8 +1,8 @@
 """Finds out what has happened to a message, which Apprise reduces to true or false.
 
 Apprise catches all errors and only logs them, and it does not show the answers of servers. So this module watches the
-log lines of the libraries and the requests of ``requests``, for each thread. Both contain the URL, which has a
-secret. So only our own words leave this module.
+log lines of the libraries and the calls of ``requests`` and ``smtplib``, for each thread. They contain the URL, which
+has a secret. So only our own words leave this module.
 """
 
 import logging
@@ -13,7 +13,7 @@ import socket
 import sys
 import threading
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -24,6 +24,7 @@ import requests
 from urllib3.exceptions import InvalidHeader
 from urllib3.util import Retry, connection
 
+from vizd.diagnosis.notify.audience import RecipientTracker
 from vizd.diagnosis.notify.connection_errors import causes_of, describe_connection_error
 
 __all__ = ["HAND_OVER_FAILURES", "Attempt", "observe_attempt", "watch_libraries"]
@@ -42,6 +43,8 @@ _current = threading.local()
 """Has the ``attempt`` that this thread is making, and the keyword arguments of ``observe_attempt``."""
 _send_request = requests.Session.send
 """The original method, which ``watch_libraries`` replaces."""
+_send_mail = smtplib.SMTP.sendmail
+"""The same for a mail."""
 _CONNECT_FUNCTIONS = {module: module.create_connection for module in (connection, socket)}
 """The same for the functions with which ``urllib3`` and ``smtplib`` open a TCP connection."""
 
@@ -51,15 +54,17 @@ class Attempt:
     """What has happened to one message.
 
     :ivar error: why it has failed; ``None`` if it has not.
-    :ivar is_partly_sent: it has failed, but one of several recipients has accepted it.
+    :ivar is_partly_sent: it has failed, but one of several recipients has accepted it, or a piece of it has arrived.
     :ivar retry_after_s: the pause that the server has asked for.
     :ivar is_unreachable: the server has not accepted the TCP connection in time.
+    :ivar accepted: if it has failed, the digests of the recipients that have accepted it.
     """
 
     error: str | None = None
     is_partly_sent: bool = False
     retry_after_s: float = 0
     is_unreachable: bool = False
+    accepted: frozenset[str] = frozenset()
 
     @property
     def has_arrived(self) -> bool:
@@ -72,7 +77,8 @@ class _LostInRedirect(requests.RequestException):
 
 
 def observe_attempt(
-    send: Callable[[Callable[[], None]], bool],
+    send: Callable[[], bool],
+    recipients: RecipientTracker,
     *,
     trusts_redirects: bool,
     address_timeout_s: float = math.inf,
@@ -80,23 +86,20 @@ def observe_attempt(
 ) -> Attempt:
     """Call ``send`` in this thread, and return what has happened. Of several errors, the last one counts.
 
-    :param send: hands a message to Apprise, and returns whether all recipients have accepted it. It calls its argument
-        when one of them has.
+    :param send: hands a message to Apprise, and returns whether all recipients have accepted it.
+    :param recipients: ``send`` has to follow and to update it, except for a mail.
     :param trusts_redirects: the URL says that a redirect is no sign of a lost message.
     :param address_timeout_s: the time in which an address of the host has to connect, before the next one is tried.
     :param may_connect_slowly: if no address has connected in that time, each also gets the rest of Apprise's timeout.
     """
     attempt = Attempt()
-
-    def note_accepted() -> None:
-        attempt.is_partly_sent = True
-
     _current.attempt = attempt
+    _current.recipients = recipients
     _current.trusts_redirects = trusts_redirects
     _current.address_timeout_s = address_timeout_s
     _current.may_connect_slowly = may_connect_slowly
     try:
-        if send(note_accepted):
+        if send():
             # Apprise has recovered from any error that was noted.
             return Attempt()
     except requests.RequestException as error:
@@ -107,6 +110,8 @@ def observe_attempt(
     finally:
         _current.attempt = None
     attempt.error = attempt.error or "it did not accept the message"
+    attempt.accepted = frozenset(recipients.accepted)
+    attempt.is_partly_sent = bool(recipients.accepted) or recipients.has_sent_piece
     return attempt
 
 
@@ -122,6 +127,7 @@ def watch_libraries() -> None:
     logging.getLogger("apprise").setLevel(logging.DEBUG)
     # Apprise takes no session and no hook. Outside of an attempt, each replacement only calls its original.
     requests.Session.send = _send_observed  # type: ignore[method-assign]
+    smtplib.SMTP.sendmail = _send_mail_observed  # type: ignore[method-assign,assignment]
     for module, connect in _CONNECT_FUNCTIONS.items():
         module.create_connection = partial(_connect_observed, connect)  # type: ignore[attr-defined]
 
@@ -141,8 +147,6 @@ class _ErrorHandler(logging.Handler):
         refusal = _REFUSED_ADDRESS.match(text)
         if refusal:
             attempt.error = f"the mail server refused an address with code {refusal['code']}"
-            # Apprise logs single addresses only if the server has accepted another one.
-            attempt.is_partly_sent = True
         elif isinstance(error, OSError) and _NO_CONNECTION.search(text):
             attempt.error = _describe_error(error)
 
@@ -207,6 +211,26 @@ def _send_observed(self: requests.Session, request: requests.PreparedRequest, **
         if not _current.trusts_redirects and _is_lost_in_redirect(request, response):
             raise _LostInRedirect
     return response
+
+
+def _send_mail_observed(
+    self: smtplib.SMTP, sender: str, addresses: Sequence[str], *arguments: Any, **options: Any
+) -> dict[str, tuple[int, bytes]]:
+    """Send a mail as ``smtplib`` does, but only to the recipients of the current attempt, and note who accepts it.
+
+    Apprise can't do this: it sends to ``cc`` and ``bcc`` in one transaction with an address of ``to``.
+    """
+    if getattr(_current, "attempt", None) is None:
+        return _send_mail(self, sender, addresses, *arguments, **options)
+    recipients: RecipientTracker = _current.recipients
+    included = [address for address in addresses if recipients.includes(address)]
+    if not included:
+        return {}
+    refused = _send_mail(self, sender, included, *arguments, **options)
+    for address in included:
+        if address not in refused:
+            recipients.note_accepted(address)
+    return refused
 
 
 def _is_lost_in_redirect(request: requests.PreparedRequest, final_response: requests.Response) -> bool:

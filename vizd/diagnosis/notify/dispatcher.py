@@ -61,6 +61,9 @@ class Transport(Protocol[R_contra]):
     async def send(self, receiver: R_contra, message: Message) -> Attempt:
         """Send a message. A failure is reported in the result."""
 
+    def report_sent(self, receiver: R_contra) -> None:
+        """Process a success after which no recipient of a receiver waits for another attempt."""
+
     def report_dropped(self, receiver: R_contra, count: int) -> None:
         """Process the number of incidents that a receiver will never be told about."""
 
@@ -247,14 +250,20 @@ class Dispatcher(Generic[R]):
             # The schedule needs a result. Until it has one, the receiver gets no further message.
             _logger.failure("a notification has failed")
             attempt = Attempt("an unexpected error")
-        # One recipient is enough. Another attempt would also go to those that have the message, and so flood them.
-        term.schedule.finish(receiver.key, is_sent=attempt.has_arrived, retry_after_s=attempt.retry_after_s)
+        schedule = term.schedule
+        # If only a piece of a split message has arrived, each further attempt would repeat that piece.
+        is_sent = attempt.has_arrived and not attempt.accepted
+        schedule.finish(receiver.key, is_sent=is_sent, retry_after_s=attempt.retry_after_s, accepted=attempt.accepted)
+        if attempt.error is None and schedule.reaches_everybody(receiver.key):
+            self._transport.report_sent(receiver)
         if attempt.has_arrived:
             del term.failures[receiver.key]
         elif self._store.is_shared:
-            term.failures[receiver.key] += 1
+            # While another recipient works, the fault is not on this host.
+            if schedule.reaches_nobody(receiver.key):
+                term.failures[receiver.key] += 1
             # A daemon that takes over has to keep the pause before the next attempt.
-            term.schedule.has_changed = True
+            schedule.has_changed = True
         self._start_saving()
 
     async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:

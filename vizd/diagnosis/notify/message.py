@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from typing import Any, Literal, NamedTuple
 
+from vizd.diagnosis.notify.audience import EVERYONE, Audience
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.routing import link_of, routing_of
 from vizd.diagnosis.notify.stake import ENDED, level_of, severity_of
@@ -62,6 +63,7 @@ class Message(NamedTuple):
     :ivar closes_alert: a pager resolves that alert.
     :ivar is_update: it only adds to that alert, and should not page anyone.
     :ivar routing: the facts for a program, from ``routing_of``.
+    :ivar audience: the recipients of the receiver's URL that it is for.
     """
 
     title: str
@@ -71,6 +73,7 @@ class Message(NamedTuple):
     closes_alert: bool = False
     is_update: bool = False
     routing: Mapping[str, Any] | None = None
+    audience: Audience = EVERYONE
 
 
 def compose(

@@ -70,6 +70,7 @@ class Outbox:
     def __init__(
         self,
         receiver: Addressee,
+        key: str,
         pace: Pace,
         notices: Mapping[str, Notice],
         settings: Settings,
@@ -78,6 +79,7 @@ class Outbox:
         has_pager: bool,
     ) -> None:
         """
+        :param key: that of the receiver, or of a group of its recipients.
         :param notices: by the id of their incident. The schedule keeps them up to date, and the outbox changes only
             their ``Knowledge`` of this receiver.
         :param is_outage_counted: returns whether the shards that a notice does not count are known to take writes.
@@ -85,16 +87,16 @@ class Outbox:
         :param has_pager: this or another receiver keeps an alert about lost data open.
         """
         self._receiver = receiver
+        self._key = key
         self._pace = pace
         self._notices = notices
         self._settings = settings
         self._is_outage_counted = is_outage_counted
         self._on_change = on_change
         self._has_pager = has_pager
-        self._sending: Message | None = None
 
     def _knowledge(self, notice: Notice) -> Knowledge:
-        return notice.known_by(self._receiver.key)
+        return notice.known_by(self._key)
 
     # Silences and ends.
 
@@ -133,24 +135,14 @@ class Outbox:
     # Sending.
 
     def take(self, now_s: float, situation: Situation) -> Message | None:
-        """Return what to send now; or ``None``. Until ``finish`` is called, nothing more is due."""
-        if self._sending is not None:
-            return None
-        self._sending = self._take_news(now_s, situation)
-        if self._sending is None:
-            self._sending = self._take_closing(now_s, situation)
-        return self._sending
+        """Return what to send now; or ``None``. After a message, call ``finish`` before the next ``take``."""
+        return self._take_news(now_s, situation) or self._take_closing(now_s, situation)
 
-    def finish(self, now_s: float, *, is_sent: bool, retry_after_s: float) -> None:
+    def finish(self, message: Message, now_s: float, *, is_sent: bool, retry_after_s: float) -> None:
         """Process the result of the message of ``take``.
 
         :param retry_after_s: the pause that the receiver has asked for.
-        :raises ValueError: no message is on its way.
         """
-        message = self._sending
-        if message is None:
-            raise ValueError("no message is on its way")
-        self._sending = None
         if is_sent:
             self._pace.succeed()
             self._on_change()

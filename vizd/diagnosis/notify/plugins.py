@@ -6,7 +6,7 @@ This needs attributes that Apprise does not document. Each ``Adapter`` lists the
 import logging
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import cache
 from http import HTTPStatus
 from logging.handlers import BufferingHandler
@@ -16,6 +16,7 @@ from urllib.parse import quote, unquote
 import apprise
 import requests
 
+from vizd.diagnosis.notify.audience import RecipientTracker
 from vizd.diagnosis.notify.message import Message, shortened
 from vizd.diagnosis.notify.pace import MAX_RETRY_AFTER_S
 from vizd.util.private_names import require_names
@@ -40,7 +41,7 @@ class Adapter:
     """Sends with any plugin. A subclass has what is special about one service."""
 
     attributes: tuple[str, ...] = (
-        "mark_delivered", "socket_read_timeout", "resolve_format", "overflow_mode", "overflow_buffer",
+        "mark_delivered", "is_delivered", "socket_read_timeout", "resolve_format", "overflow_mode", "overflow_buffer",
         "overflow_amalgamate_title", "body_maxlen", "title_maxlen", "socket_connect_timeout", "throttle",
     )  # fmt: skip
     priorities: Mapping[str, object] = {}
@@ -64,6 +65,22 @@ class Adapter:
 
     def prepare(self, plugin: Any, url: str) -> None:
         """Add to a new plugin what Apprise has not taken from its URL."""
+
+    def track(self, plugin: Any, recipients: RecipientTracker) -> None:
+        """Let a plugin send only to some recipients, and note which of them accept."""
+
+        # A plugin calls these methods for each recipient. With ``per_message``, they are only about an image.
+        def is_delivered(recipient: object, per_message: bool = False) -> bool:
+            return not per_message and not _is_piece(recipient) and not recipients.includes(recipient)
+
+        def mark_delivered(recipient: object, per_message: bool = False) -> None:
+            if _is_piece(recipient):
+                recipients.has_sent_piece = True
+            elif not per_message:
+                recipients.note_accepted(recipient)
+
+        plugin.is_delivered = is_delivered
+        plugin.mark_delivered = mark_delivered
 
     def keep(self, plugin: Any) -> Any:
         """Return a plugin that has sent a message, if it is to send the next one too; or ``None``."""
@@ -90,10 +107,19 @@ class Pager(Adapter):
     takes_notes = False
     """It can add to an alert without opening it."""
 
-    def __init__(self, key_attribute: str, *others: str) -> None:
-        """Take the names of the plugin's attributes: the one that has the key, and others that are used."""
+    def __init__(self, key_attribute: str, *others: str, destination: Sequence[str]) -> None:
+        """Take the names of the plugin's attributes: the one that has the key, and others that are used.
+
+        :param destination: those that decide who is paged.
+        """
         self._key_attribute = key_attribute
-        self.attributes += (key_attribute, *others)
+        self._destination = destination
+        self.attributes += ("action", key_attribute, *others, *destination)
+
+    def destination(self, plugin: Any) -> str:
+        """Return a secret text that is the same for all URLs that page the same people with the same keys."""
+        values = [getattr(plugin, name) for name in self._destination]
+        return repr([type(plugin).__name__, *values, self.fixed_key(plugin)])
 
     def closes_alerts(self, parameters: _Parameters) -> bool:
         """Return false if the URL says what each message does. The end is then a message like the others."""
@@ -117,11 +143,13 @@ class Pager(Adapter):
 class _PagerWithPriority(Pager):
     """A pager whose plugin does not pass on the type of a message, but can give an alert a priority."""
 
-    def __init__(self, key_attribute: str, priority_attribute: str, *, failure: str, warning: str, info: str) -> None:
-        """Take the names of two attributes of the plugin, and the priority for each type of message."""
-        super().__init__(key_attribute, "action", priority_attribute)
+    def __init__(
+        self, key_attribute: str, priority_attribute: str, *, destination: Sequence[str], levels: Sequence[str]
+    ) -> None:
+        """:param levels: the priorities of a failure, a warning and an info."""
+        super().__init__(key_attribute, priority_attribute, destination=destination)
         self._priority_attribute = priority_attribute
-        self._alert_priorities = {"failure": failure, "warning": warning, "info": info}
+        self._alert_priorities = dict(zip(("failure", "warning", "info"), levels, strict=True))
 
     def send(self, plugin: Any, message: Message, parameters: _Parameters) -> bool:
         # A warning would open a shared alert quietly, and an outage would then only update it.
@@ -159,8 +187,8 @@ class _Opsgenie(Pager):
         :param changes_priority: the service has a call for the priority of an open alert.
         """
         self._changes_priority = changes_priority
-        sending = ("action", "mapping", "priority", "batch_size", "default_batch_size")
-        super().__init__("alias", "region_name", "apikey", "redirects", *sending)
+        sending = ("mapping", "priority", "batch_size", "default_batch_size")
+        super().__init__("alias", "redirects", *sending, destination=("region_name", "apikey", "targets"))
         self._urls_name = urls_name
 
     def check(self, plugin: Any) -> None:
@@ -226,6 +254,9 @@ class _Telegram(Adapter):
 
 class _Email(Adapter):
     attributes = (*Adapter.attributes, "targets", "from_addr", "port", "secure_mode")
+
+    def track(self, plugin: Any, recipients: RecipientTracker) -> None:
+        """Do nothing, because ``observe_attempt`` tracks the addresses of a mail."""
 
     def timeout_advice(self, plugin: Any) -> str | None:
         # Such a server waits for the handshake, while the plugin waits for its greeting.
@@ -303,18 +334,20 @@ class _JsonWebhook(_Webhook):
 
 
 ADAPTERS: dict[str, Adapter] = {
-    "pagerduty": Pager("dedup", "action"),
+    "pagerduty": Pager("dedup", destination=("region_name", "integration_key")),
     "opsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
     "jira": _Opsgenie("JIRA_API_LOOKUP", changes_priority=False),
-    "splunk": _Splunk("entity_id", "action", "routing_key"),
-    "ilert": _PagerWithPriority("dedup", "priority", failure="high", warning="low", info="low"),
-    "incidentio": Pager("dedup", "action"),
-    "squadcast": _PagerWithPriority("dedup", "priority", failure="P1", warning="P3", info="P5"),
-    "firehydrant": Pager("dedup", "action"),
-    "opsimate": Pager("dedup", "action"),
-    "goalert": Pager("dedup", "action"),
-    "signl4": _Signl4("external_id", "action", "status"),
-    "pagertree": _PagerWithPriority("thirdparty", "urgency", failure="critical", warning="low", info="low"),
+    "splunk": _Splunk("entity_id", destination=("apikey", "routing_key")),
+    "ilert": _PagerWithPriority("dedup", "priority", destination=("key", "routing_key"), levels=("high", "low", "low")),
+    "incidentio": Pager("dedup", destination=("source", "token")),
+    "squadcast": _PagerWithPriority("dedup", "priority", destination=("region_name", "key"), levels=("P1", "P3", "P5")),
+    "firehydrant": Pager("dedup", destination=("token",)),
+    "opsimate": Pager("dedup", destination=("url_identifier",)),
+    "goalert": Pager("dedup", destination=("url_identifier", "targets")),
+    "signl4": _Signl4("external_id", "status", destination=("secret",)),
+    "pagertree": _PagerWithPriority(
+        "thirdparty", "urgency", destination=("integration",), levels=("critical", "low", "low")
+    ),
     "matrix": _Matrix(),
     "tgram": _Telegram(),
     "mailto": _Email(),
@@ -374,6 +407,11 @@ def drops_recipient(url: str) -> bool:
         logger.removeHandler(log)
     is_logged = any(_DROPPED_RECIPIENT.match(record.getMessage()) for record in log.buffer)
     return is_logged or bool(getattr(plugin, "invalid_targets", None))
+
+
+def _is_piece(recipient: object) -> bool:
+    """Return whether this is the placeholder with which Apprise marks a piece of a message as sent to everyone."""
+    return type(recipient) is object
 
 
 def _with_mail_server(url: str) -> str:

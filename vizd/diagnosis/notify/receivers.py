@@ -4,12 +4,13 @@ import encodings.idna  # noqa: F401 -- imported at the first request otherwise, 
 import hashlib
 import netrc  # noqa: F401 -- the same
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 from urllib.parse import parse_qsl
 
 from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, observe_attempt
+from vizd.diagnosis.notify.audience import EVERYONE, RecipientTracker
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.plugins import Pager, adapter_of, drops_recipient, limit_pauses, load_plugin
@@ -40,6 +41,7 @@ class Receiver:
     """One URL. It is an ``Addressee`` of the schedule.
 
     :ivar key: identifies it across restarts.
+    :ivar identity: of a pager, a digest that stays the same if only options in its URL change; otherwise ``None``.
     :ivar line: its line in the file.
     :ivar place: the same for messages and metrics, such as ``2`` or ``2 of file 1``.
     :ivar is_pager: it keeps an alert open until a request with the same key closes it.
@@ -68,7 +70,7 @@ class Receiver:
                 f"line {line} is not a URL that Apprise accepts; use one without spaces, such as slack://A/B/C, or"
                 " jsons://HOST/PATH for a webhook"
             )
-        self.key = hashlib.sha256(url.encode()).hexdigest()[:_KEY_DIGITS]
+        self.key = _digest(url)
         self.line = line
         self.place = f"{line} of file {file_number}" if file_number else str(line)
         self.service = str(plugin.service_name)
@@ -89,6 +91,9 @@ class Receiver:
         self.is_pager = isinstance(self._adapter, Pager) and self._adapter.closes_alerts(self._parameters)
         self.fixed_alert = self._adapter.fixed_key(plugin) if isinstance(self._adapter, Pager) else None
         self.takes_notes = isinstance(self._adapter, Pager) and self._adapter.takes_notes
+        destination = self._adapter.destination(plugin) if isinstance(self._adapter, Pager) and self.is_pager else None
+        self.identity = None if destination is None else _digest(destination)
+        self._salt = destination or url
         mistake = self._adapter.mistake(plugin, url, self._parameters) or _lost_recipient(plugin, url)
         if mistake:
             raise ValueError(f"line {line} ({self.service}) {mistake}")
@@ -114,8 +119,10 @@ class Receiver:
         trusts_redirects = self._parameters.get("redirect", "").lower() in ("yes", "true")
         # The network of this host may be down. Longer attempts would then delay the daemon that takes over.
         awaits_hand_over = 0 < self._unreachable_count < HAND_OVER_FAILURES
+        recipients = RecipientTracker(message.audience, self._salt)
         attempt = observe_attempt(
-            partial(self._notify, message),
+            partial(self._notify, message, recipients),
+            recipients,
             trusts_redirects=trusts_redirects,
             address_timeout_s=self._usual_connect_s,
             may_connect_slowly="rto" in self._parameters and not awaits_hand_over,
@@ -141,25 +148,25 @@ class Receiver:
         self._adapter.prepare(plugin, self._url)
         return plugin
 
-    def _notify(self, message: Message, note_accepted: Callable[[], None]) -> bool:
+    def _notify(self, message: Message, recipients: RecipientTracker) -> bool:
         """Hand a message to Apprise, and return whether all recipients have accepted it."""
         # An old plugin has state that is wrong for the next message: Matrix repeats its transaction id, and the
         # throttle waits for an hour after the end of summer time.
         plugin = self._logged_in_plugin or self._new_plugin()
         self._logged_in_plugin = None
         self._set_timeouts(plugin)
-
-        def mark_delivered(recipient: object, per_message: bool = False) -> None:
-            # With ``per_message``, only an image has arrived.
-            if not per_message:
-                note_accepted()
-
-        # A plugin calls this method for each recipient that has got the message.
-        plugin.mark_delivered = mark_delivered
+        self._adapter.track(plugin, recipients)
         is_sent = self._adapter.send(plugin, message, self._parameters)
-        if is_sent:
+        # A failure can mean that the session has expired. But a login for each retry to a recipient that is gone
+        # would use up the logins that the others need.
+        is_retry_for_some = message.audience.is_rest and message.audience != EVERYONE
+        if is_sent or recipients.accepted or is_retry_for_some:
             self._logged_in_plugin = self._adapter.keep(plugin)
         return is_sent
+
+
+def _digest(secret: str) -> str:
+    return hashlib.sha256(secret.encode()).hexdigest()[:_KEY_DIGITS]
 
 
 def parameter_names(url: str) -> list[str]:

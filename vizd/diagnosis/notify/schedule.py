@@ -9,17 +9,18 @@ There is no clock and no I/O here. Times are seconds since the Unix epoch, of a 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from copy import copy
+from functools import partial
 
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.notify.groups import RecipientGroups
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.outbox import Outbox
-from vizd.diagnosis.notify.pace import Pace
 from vizd.diagnosis.notify.stake import ENDED, level_of
-from vizd.diagnosis.notify.state import Addressee, State, decode_state
+from vizd.diagnosis.notify.state import Addressee, State, adapt_to_receivers, decode_state
 
 __all__ = ["GIVE_UP_S", "Schedule"]
 
@@ -58,8 +59,7 @@ class Schedule:
         state = State()
         if stored:
             state = decode_state(stored, receivers, settings.cluster_name, now_s)
-        # The receivers may have changed since the state was stored.
-        state.paces = {receiver.key: state.paces.get(receiver.key, Pace()) for receiver in receivers}
+        adapt_to_receivers(state, receivers)
         # The answer to a message that was on its way will not arrive here.
         for notice in state.notices.values():
             for knowledge in notice.knowledge.values():
@@ -78,16 +78,9 @@ class Schedule:
         """The newest version of each open incident that has a notice."""
         self._troubled: dict[str, set[int]] = {}
         """The shards of the outage of each such incident. It lists a shard at risk only when that has a finding."""
-        self._outboxes = {
-            receiver.key: Outbox(
-                receiver=receiver,
-                pace=state.paces[receiver.key],
-                notices=state.notices,
-                settings=settings,
-                is_outage_counted=self._is_outage_counted,
-                on_change=self._note_change,
-                has_pager=any(each.is_pager and not each.fixed_alert for each in receivers),
-            )
+        self._has_pager = any(receiver.is_pager and not receiver.fixed_alert for receiver in receivers)
+        self._groups = {
+            receiver.key: RecipientGroups(receiver, state, partial(self._create_outbox, receiver), self._note_change)
             for receiver in receivers
         }
         for incident in incidents:
@@ -98,6 +91,22 @@ class Schedule:
         for notice in state.notices.values():
             if notice.held_s is not None:
                 self._release(notice)
+
+    def _create_outbox(self, receiver: Addressee, key: str) -> Outbox:
+        return Outbox(
+            receiver=receiver,
+            key=key,
+            pace=self._state.paces[key],
+            notices=self._state.notices,
+            settings=self._settings,
+            is_outage_counted=self._is_outage_counted,
+            on_change=self._note_change,
+            has_pager=self._has_pager,
+        )
+
+    @property
+    def _outboxes(self) -> list[Outbox]:
+        return [outbox for groups in self._groups.values() for outbox in groups.outboxes.values()]
 
     def _note_change(self) -> None:
         self.has_changed = True
@@ -116,7 +125,15 @@ class Schedule:
     @property
     def is_failing(self) -> bool:
         """Whether the last request to each receiver has failed."""
-        return all(pace.is_failing(self.now_s) for pace in self._state.paces.values())
+        return all(map(self.reaches_nobody, self._groups))
+
+    def reaches_nobody(self, receiver_key: str) -> bool:
+        """Return whether the last request to each recipient of a receiver has failed."""
+        return self._groups[receiver_key].is_failing(self.now_s)
+
+    def reaches_everybody(self, receiver_key: str) -> bool:
+        """Return whether no recipient of a receiver waits for another attempt."""
+        return not self._groups[receiver_key].failing_keys(self.now_s)
 
     # Versions of incidents.
 
@@ -206,8 +223,8 @@ class Schedule:
             self._drop(oldest)
 
     def _drop(self, notice: Notice) -> None:
-        for key, outbox in self._outboxes.items():
-            if not outbox.knows_end(notice):
+        for key, groups in self._groups.items():
+            if not all(outbox.knows_end(notice) for outbox in groups.outboxes.values()):
                 self.dropped[key] += 1
         del self._state.notices[notice.id]
         self._versions.pop(notice.id, None)
@@ -238,14 +255,14 @@ class Schedule:
         """Let time pass. Call it before ``take``."""
         self.now_s = now_s
         self._situation = situation
-        for outbox in self._outboxes.values():
+        for outbox in self._outboxes:
             outbox.release_shared_alerts()
         for notice in list(self._state.notices.values()):
             if notice.id in self._versions:
                 self._advance_outage(notice, self._versions[notice.id])
                 self._advance_relapse(notice, self._versions[notice.id])
                 self._advance_nodes(notice, self._versions[notice.id])
-            for outbox in self._outboxes.values():
+            for outbox in self._outboxes:
                 outbox.update_muting(notice, situation)
             if notice.level == ENDED:
                 self._advance_end(notice)
@@ -327,19 +344,22 @@ class Schedule:
 
     def _advance_end(self, notice: Notice) -> None:
         """Drop a notice that has ended when all receivers know this, or when it is too late to tell them."""
-        for outbox in self._outboxes.values():
+        for outbox in self._outboxes:
             outbox.confirm_end_if_needless(notice)
-        is_known_by_all = all(outbox.knows_end(notice) for outbox in self._outboxes.values())
+        is_known_by_all = all(outbox.knows_end(notice) for outbox in self._outboxes)
         if is_known_by_all or self.now_s - notice.ended_s >= GIVE_UP_S:
             self._drop(notice)
 
     def take(self, receiver_key: str) -> Message | None:
         """Return what to send to a receiver now; or ``None``. Until ``finish`` is called, nothing more is due."""
-        return self._outboxes[receiver_key].take(self.now_s, self._situation)
+        return self._groups[receiver_key].take(self.now_s, self._situation)
 
-    def finish(self, receiver_key: str, *, is_sent: bool, retry_after_s: float = 0) -> None:
+    def finish(
+        self, receiver_key: str, *, is_sent: bool, retry_after_s: float = 0, accepted: Collection[str] = ()
+    ) -> None:
         """Process the result of the message of ``take``.
 
         :param retry_after_s: the pause that the receiver has asked for.
+        :param accepted: the digests of the recipients that have got it, although it has failed.
         """
-        self._outboxes[receiver_key].finish(self.now_s, is_sent=is_sent, retry_after_s=retry_after_s)
+        self._groups[receiver_key].finish(self.now_s, is_sent=is_sent, retry_after_s=retry_after_s, accepted=accepted)

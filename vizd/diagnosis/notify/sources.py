@@ -147,7 +147,7 @@ class CertificateSource:
 def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedule: Schedule) -> None:
     """Continue an alarm that was open when the last daemon stopped, so that its end is sent."""
     # A daemon that never had this alarm needs no file.
-    schedule.has_changed = False
+    schedule.has_changed = bool(schedule.open_ids)
     for incident_id in schedule.open_ids:
         alarm.resume(incident_id)
 

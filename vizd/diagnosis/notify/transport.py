@@ -9,6 +9,7 @@ from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.logger import Logger
 
 from vizd.diagnosis.notify.attempt import Attempt
+from vizd.diagnosis.notify.audience import EVERYONE
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.pace import MAX_RETRY_S
 from vizd.diagnosis.notify.receivers import Receiver
@@ -43,8 +44,8 @@ class _Delivery:
 class ThreadTransport:
     """The ``Transport`` that the dispatchers of a daemon share.
 
-    :ivar counts: for the metrics, by the line of the receiver, its service, and the result. ``sent`` and ``failed``
-        count attempts, and ``dropped`` counts incidents that were given up.
+    :ivar counts: for the metrics, by the line of the receiver, its service, and the result. ``failed`` counts
+        attempts, ``sent`` those that left no recipient behind, and ``dropped`` incidents that were given up.
     """
 
     def __init__(self, receivers: Sequence[Receiver], reactor: IThreadedReactor) -> None:
@@ -56,6 +57,10 @@ class ThreadTransport:
         self._overdue: dict[Receiver, _Delivery] = {}
         """The last delivery to a receiver, if it has timed out. Its thread can't be stopped."""
         self._locks = {receiver: DeferredLock() for receiver in receivers}
+
+    def report_sent(self, receiver: Receiver) -> None:
+        """Count a success after which no recipient waits for another attempt."""
+        self.counts[_count_key(receiver, "sent")] += 1
 
     def report_dropped(self, receiver: Receiver, count: int) -> None:
         """Count and log incidents that a receiver will never be told about."""
@@ -71,11 +76,10 @@ class ThreadTransport:
             attempt = self._result_of_overdue(receiver, message) or await self._attempt_in_thread(receiver, message)
         name = str(receiver)
         if attempt.has_arrived:
-            self.counts[_count_key(receiver, "sent")] += 1
             _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title)
         if attempt.error is not None:
             self.counts[_count_key(receiver, "failed")] += 1
-            recipients = f"all recipients of {name}" if attempt.is_partly_sent else name
+            recipients = f"all recipients of {name}" if attempt.is_partly_sent or message.audience != EVERYONE else name
             _logger.warn(
                 "could not send to {receiver}: {reason}", receiver=recipients, reason=attempt.error, about=name
             )
