@@ -69,6 +69,10 @@ class ReceiverTests(SynchronousTestCase):
         for url, error in (
             (f"{mail}?to=oncall", "has no valid recipient"),
             (f"{mail}/oncall?to=a@example.com", "has an invalid recipient"),
+            (f"{mail}?to=a@example.com,b.example.com", "has an invalid recipient"),
+            (f"{mail}?to=a@example.com&bcc=oncall,b@example.com", "has an invalid recipient"),
+            (f"{mail}?to=o'neil@example.com", "has an invalid recipient"),
+            (f"{mail}?to=a@example.com;b@example.com&rto=9", "has ; or & in the list after to="),
             (f"{mail}?to=a@example.com&cc=oncall", "has an invalid recipient"),
             (f"twilio://AC{'a' * 32}:{'b' * 32}@15550100001/15550100002/123", "has an invalid recipient"),
             (f"{mail}?to=a@example.com&TO=b@example.com", "has to= more than once"),

@@ -15,6 +15,7 @@ from urllib.parse import quote, unquote
 
 import apprise
 import requests
+from apprise.utils.parse import parse_emails
 
 from vizd.diagnosis.notify.audience import RecipientTracker
 from vizd.diagnosis.notify.message import Message, shortened
@@ -406,7 +407,23 @@ def drops_recipient(url: str) -> bool:
     finally:
         logger.removeHandler(log)
     is_logged = any(_DROPPED_RECIPIENT.match(record.getMessage()) for record in log.buffer)
-    return is_logged or bool(getattr(plugin, "invalid_targets", None))
+    is_mail = "cc" in plugin.template_args
+    return is_logged or bool(getattr(plugin, "invalid_targets", None)) or (is_mail and _skips_address(url))
+
+
+def _skips_address(url: str) -> bool:
+    """Return whether a list of mail addresses has other text beside a valid one. Apprise does not even log that."""
+    query = apprise.URLBase.parse_url(url, verify_host=False)["qsd"]
+    for name in ("to", "cc", "bcc"):
+        rest = query.get(name, "")
+        # Apprise would send the mail for o'neil@ to neil@.
+        if re.search(r"\w'[\w.+-]*@", rest):
+            return True
+        for address in parse_emails(rest):
+            rest = rest.replace(address, "", 1)
+        if re.search(r"\w", rest):
+            return True
+    return False
 
 
 def _is_piece(recipient: object) -> bool:

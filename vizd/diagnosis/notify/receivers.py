@@ -182,6 +182,8 @@ def _lost_recipient(plugin: Any, url: str) -> str | None:
         lists_recipients = name in ("to", "cc", "bcc") or option.get("alias_of") == "targets"
         if lists_recipients and names.count(name) > 1:
             return f"has {name}= more than once, and only the last one would count; write {name}=A,B"
+        if lists_recipients and re.search(rf"[?&;]{name}=[^&;]*[&;][^&;=]+(?![^&;])", url, re.IGNORECASE):
+            return f"has ; or & in the list after {name}=, and only the first part would count; write {name}=A,B"
     if drops_recipient(url):
         return "has an invalid recipient, which would get no message; correct it or remove it"
     return None
