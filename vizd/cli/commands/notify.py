@@ -27,10 +27,8 @@ def notify_test(options: CommonOptions, file: str) -> None:
     It is sent from this machine, and needs no daemon. A pager rings.
     """
     # Imported here because Apprise is slow to load.
-    from vizd.diagnosis.notify.message import MAX_MESSAGE_CHARACTERS, Message
-    from vizd.diagnosis.notify.notice import Notice
+    from vizd.diagnosis.notify.message import MAX_MESSAGE_CHARACTERS, sample_message
     from vizd.diagnosis.notify.receivers_file import read_receivers
-    from vizd.diagnosis.notify.routing import routing_of
 
     try:
         receivers = read_receivers(Path(file))
@@ -42,10 +40,7 @@ def notify_test(options: CommonOptions, file: str) -> None:
     body_length = MAX_MESSAGE_CHARACTERS - len(_TITLE)
     filler_count = (body_length - len(_BODY)) // len(_FILLER)
     body = (_BODY + _FILLER * filler_count).ljust(body_length, ".")
-    # A webhook that refuses unknown fields has to fail now, and not in an outage.
-    notice = Notice("test", severity="critical", from_ms=time.time_ns() // 1_000_000)
-    routing = routing_of([notice], cluster_name=None, public_url=None)
-    sample = Message(_TITLE, body, kind="failure", alert=alert_key, routing=routing)
+    sample = sample_message(_TITLE, body, alert_key, now_ms=time.time_ns() // 1_000_000)
     output = Output(options.is_json)
     has_failed = False
     for receiver in receivers:

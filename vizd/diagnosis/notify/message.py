@@ -11,7 +11,7 @@ from vizd.diagnosis.notify.routing import link_of, routing_of
 from vizd.diagnosis.notify.stake import ENDED, level_of, severity_of
 from vizd.diagnosis.verdicts.phrases import inflected
 
-__all__ = ["MAX_MESSAGE_CHARACTERS", "Message", "News", "compose", "shortened"]
+__all__ = ["MAX_MESSAGE_CHARACTERS", "Message", "News", "compose", "sample_message", "shortened"]
 
 _Kind = Literal["failure", "warning", "info", "success"]
 _KINDS_BY_LEVEL: Mapping[int, _Kind] = {level_of("critical"): "failure", level_of("warning"): "warning"}
@@ -134,6 +134,14 @@ def compose(
         is_update=first_news in (News.BETTER, News.END),
         routing=routing_of(due, cluster_name, public_url),
     )
+
+
+def sample_message(title: str, body: str, alert: str, *, now_ms: int) -> Message:
+    """Return a message that is sent like one about a critical incident with the id ``test``."""
+    # A webhook that refuses unknown fields has to fail now, and not in an outage.
+    notice = Notice("test", severity="critical", from_ms=now_ms)
+    routing = routing_of([notice], cluster_name=None, public_url=None)
+    return Message(title, body, kind="failure", alert=alert, routing=routing)
 
 
 def shortened(message: Message, room: int, *, counts_title: bool) -> Message:

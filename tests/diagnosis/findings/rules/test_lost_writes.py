@@ -67,7 +67,9 @@ class LostWritesTests(SynchronousTestCase):
         self.assertFalse(self.is_lost())
         self.assertEqual(self.cluster.kinds(), ["failure", "info", "success"])
         self.assertEqual(self.cluster.titles()[2], "ENDED: Writes to shard 7 on node 1 failed or hung.")
-        self.assertNotRegex(self.cluster.received[2][1].body, "lost|Read back")
+        # The id stays as it was when the incident opened.
+        text, _, _ = self.cluster.received[2][1].body.partition("Incident: ")
+        self.assertNotRegex(text, "lost|Read back")
 
     def test_writes_that_hang_are_no_loss_while_no_later_one_ends(self) -> None:
         self.count(1, ended=0)
