@@ -20,6 +20,7 @@ from websockets.frames import Frame, Opcode
 from tests.support.durations import record_duration
 from tests.support.processes.bad_network import Steady, descriptors, rss_mb
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, close_of, hear
+from tests.support.tokens import both_ports, token_named
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
 from vizd.access.rate_limits import RateLimits
@@ -106,10 +107,10 @@ class OverloadTests(TestCase):
 
     def test_a_thousand_invalid_tokens_cause_few_log_lines(self) -> None:
         path = Path(self.mktemp()).absolute()
-        path.write_text("right\n")
-        right = {"Authorization": "Bearer right"}
+        path.write_text(token_named("right"))
+        right = {"Authorization": f"Bearer {token_named('right')}"}
         first_minute = time.monotonic() // 60
-        with self.serving_others("--token-file", str(path), additional_headers=right) as daemon:
+        with self.serving_others(*both_ports(path), additional_headers=right) as daemon:
             request = b"GET /api/stats HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer wrong-%d\r\n\r\n"
             answers = 0
             for number in range(1_000):

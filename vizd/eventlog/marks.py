@@ -1,7 +1,7 @@
 """The marks of a window, which say what happened to the streams of the publishers, and who these publishers are.
 
 A mark also stores the request of an operator to forget a node, or to start or end a silence; and the request of a
-daemon to forget a simulation.
+daemon to forget a simulation. And it counts the streams that were refused for their token.
 """
 
 from bisect import bisect_left
@@ -20,6 +20,7 @@ __all__ = [
     "FORGOTTEN",
     "INTERRUPTED",
     "SILENT",
+    "UNAUTHENTICATED",
     "Identity",
     "PublisherId",
     "PublisherMark",
@@ -28,6 +29,7 @@ __all__ = [
     "marks_of_kept_events",
     "requests_simulation_end",
     "simulation_end_mark",
+    "token_refusals_mark",
 ]
 
 _MAX_NUMBER = 2**64 - 1
@@ -42,6 +44,8 @@ INTERRUPTED = "interrupted"
 """The daemon ended the stream, stopped or died."""
 FORGOTTEN = "forgotten"
 """An operator has removed the node from the cluster, or a daemon has removed a simulation."""
+UNAUTHENTICATED = "unauthenticated"
+"""The mark is a ``token_refusals_mark``, and is about no publisher."""
 
 
 class Identity(NamedTuple):
@@ -184,6 +188,16 @@ class PublisherMark(msgspec.Struct, frozen=True):
     def forgets_node(self) -> bool:
         """Whether the mark is an operator's request to forget its node."""
         return self.end == FORGOTTEN and self.publisher.incarnation != SIMULATION_END
+
+
+def token_refusals_mark(count: int) -> PublisherMark:
+    """Return a mark that counts, in ``invalid``, the streams that a daemon has refused for their token.
+
+    As that of a silence, it looks like the mark of a refused watcher, which other folds and earlier versions skip. It
+    has no field of its own, because that would be stored with each message of each node.
+    """
+    placeholder = PublisherId(node=0, name="", incarnation=WATCHER)
+    return PublisherMark(placeholder, first_seq=1, last_seq=0, invalid=count, refused=True, end=UNAUTHENTICATED)
 
 
 def simulation_end_mark(node: int) -> PublisherMark:

@@ -62,10 +62,15 @@ class AccessControl:
     """Checks each call before its method runs. Used in the gRPC thread only."""
 
     def __init__(
-        self, access: AccessRules, on_refused: Callable[[str, str], object], monotonic: Callable[[], float]
+        self,
+        access: AccessRules,
+        on_refused: Callable[[str, str], object],
+        on_invalid_publish_token: Callable[[], object],
+        monotonic: Callable[[], float],
     ) -> None:
         """
         :param on_refused: called with the reason, such as ``INVALID_TOKEN``, and the address of the client.
+        :param on_invalid_publish_token: also called if the refused call is ``Publish``, and has no valid token.
         :param monotonic: a monotonic clock, in seconds.
         """
         limits = access.limits
@@ -75,6 +80,7 @@ class AccessControl:
         self._requires_certificate = access.requires_certificate
         self._trusted_proxies = access.trusted_proxies
         self._on_refused = on_refused
+        self._on_invalid_publish_token = on_invalid_publish_token
         self._stream_rates = RateLimits(limits.streams_per_s, limits.streams_burst, monotonic)
         self._auxiliary_rates = RateLimits(limits.auxiliary_calls_per_s, limits.auxiliary_calls_burst, monotonic)
         self._auxiliary_calls: Counter[str] = Counter()
@@ -85,7 +91,9 @@ class AccessControl:
 
         async def guarded(request: Any, context: Any) -> Any:
             await self._check_metadata_size(context)
-            await self._check_token(context)
+            if not self._has_valid_token(context):
+                self._on_invalid_publish_token()
+                await self._refuse_token(context)
             await self._check_rate(self._stream_rates, context)
             return await method(request, context)
 
@@ -96,8 +104,8 @@ class AccessControl:
 
         async def guarded(request: Any, context: Any) -> Any:
             await self._check_metadata_size(context)
-            if needs_token:
-                await self._check_token(context)
+            if needs_token and not self._has_valid_token(context):
+                await self._refuse_token(context)
             await self._check_rate(self._auxiliary_rates, context)
             async with self._auxiliary_call_slot(context):
                 if needs_token:
@@ -159,12 +167,11 @@ class AccessControl:
                 f"the metadata is longer than {self._limits.metadata_bytes} bytes: send less",
             )
 
-    async def _check_token(self, context: Any) -> None:
-        if self._tokens is None:
-            return
-        authorization = _authorization(context.invocation_metadata())
-        if self._tokens.accepts_header(authorization):
-            return
+    def _has_valid_token(self, context: Any) -> bool:
+        """Return whether the call has a valid token, or needs none."""
+        return self._tokens is None or self._tokens.accepts_header(_authorization(context.invocation_metadata()))
+
+    async def _refuse_token(self, context: Any) -> None:
         await self._refuse(
             context,
             INVALID_TOKEN,

@@ -29,6 +29,7 @@ from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalCounter
 from vizd.ingest.registry import Registry
 from vizd.ingest.tls import ServerTls
+from vizd.ingest.token_refusal_marks import TokenRefusalMarks
 
 __all__ = ["LOCAL_HOST", "GrpcServer", "ServerSettings"]
 
@@ -98,7 +99,12 @@ class GrpcServer:
         self._thread = threading.Thread(target=self._run, name="grpc", daemon=True)
 
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
-        self._access_control = AccessControl(settings.access, self._refusal_counter.count_refusal, self._loop.time)
+        self._access_control = AccessControl(
+            settings.access,
+            on_refused=self._refusal_counter.count_refusal,
+            on_invalid_publish_token=TokenRefusalMarks(inbox, self._loop.call_later).count_refusal,
+            monotonic=self._loop.time,
+        )
         self._methods = Methods(self._access_control, registry, inbox, cluster, ask_reactor, claims)
 
         # These need a running loop, so ``_start`` makes them.

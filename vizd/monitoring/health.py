@@ -131,6 +131,7 @@ class DaemonStatus:
         problems = [self.log_time.problem if self.log_time else None]
         problems += [expiry.problem for expiry in self.expiries() if not expiry.blocks_nodes]
         problems += self.file_problems()
+        problems.append(self.present.token_warning)
         return [problem for problem in problems if problem]
 
     @property

@@ -5,11 +5,11 @@ import { headlineOf } from "../../../vizd/page/frame/headline.js";
 
 const OVERLOADED = "The daemon is overloaded: nodes have to wait.";
 
-function warnings(title, isLive) {
+function warnings(title, isLive, { rest = "", reason = OVERLOADED } = {}) {
   const page = {
     time: { isLive, at: 0 },
-    summary: { title, severity: null, nodes: {}, shards: {} },
-    degraded: [OVERLOADED],
+    summary: { title, rest, severity: null, nodes: {}, shards: {} },
+    degraded: [reason],
     incidentsThen: [],
     store: { series: {} },
   };
@@ -20,4 +20,11 @@ test("a problem of the daemon is shown once, and in the past as one of now", () 
   assert.deepEqual(warnings("Node 1 died.", true), [OVERLOADED]);
   assert.deepEqual(warnings("The daemon is overloaded.", true), []);
   assert.deepEqual(warnings("The daemon is overloaded.", false), [`now: ${OVERLOADED}`]);
+});
+
+test("refused tokens are shown once", () => {
+  const reason = "the daemon has refused at least 5 connection attempts: compare the tokens";
+  const rest = "The daemon has refused at least 5 connection attempts.";
+  assert.deepEqual(warnings("No node sends data.", true, { rest, reason }), []);
+  assert.deepEqual(warnings("No node has sent data yet.", true, { reason }), [reason]);
 });

@@ -24,6 +24,7 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.node_evidence import FormerMember, Member
 from vizd.diagnosis.verdicts.nodes.reports import EndedReport, Report
+from vizd.diagnosis.verdicts.nodes.token_refusals import TokenRefusals
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import SubjectStatus
 from vizd.diagnosis.verdicts.status_history import Segment, StoredHistory
@@ -79,6 +80,7 @@ class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
     reports_from_ms: int = 0
     findings_from_ms: int = 0
     has_elections: bool = False
+    token_refusals: TokenRefusals = msgspec.field(default_factory=TokenRefusals)
 
 
 class Evidence(msgspec.Struct, omit_defaults=True):
@@ -177,6 +179,7 @@ def keyframe_pieces(
         reports_from_ms=packed_reports.complete_from_ms,
         findings_from_ms=store.complete_from_ms,
         has_elections=True,
+        token_refusals=copy(cluster.token_refusals),
     )
     findings = map(_Findings, batched(store.newest_versions, _ROWS))
     rule_contents = [_rule_contents(rule) for rule in rules]
@@ -300,6 +303,7 @@ def _restore_cluster(cluster: Cluster, stored: StoredInsight) -> None:
     """Restore the evidence and the statuses. The order matters: members need the statuses, and shards the members."""
     evidence = stored.evidence
     cluster.time.restore(stored.header.time)
+    cluster.token_refusals = stored.header.token_refusals
     cluster.history.restore(_stored_history(stored.header, evidence))
     cluster.statuses.restore(chain(evidence.statuses_before, evidence.statuses))
     packed_reports = PackedHistory(evidence.report_chunks, stored.header.reports_from_ms)

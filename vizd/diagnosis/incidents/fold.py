@@ -97,12 +97,16 @@ class Incidents:
             self._measurements.count_elections()
             self._groups.process_changes(changes)
             self._refresh_records()
-        elif has_new_risks(cluster):
+        elif has_new_risks(cluster) or self._have_refusals_changed():
             self._descriptions.note_change(self._groups.records.values())
         if cluster.has_forgotten_simulation:
             self._forget_simulation()
         elif needs_update or self._is_update_due():
             self._update()
+
+    def _have_refusals_changed(self) -> bool:
+        """Return whether an open incident may need another sentence about refused tokens."""
+        return self._cluster.have_refusals_changed and bool(self._groups.records)
 
     def _forget_simulation(self) -> None:
         """End the incidents of the simulation at once. After the usual wait, a real failure could have joined one."""

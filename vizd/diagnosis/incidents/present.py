@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, fields
 
 from vizd.diagnosis.incidents.incident import Summary
 from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.status import LEFT, NEVER_OPENED, TALKING
 from vizd.messages import incidents as messages
 from vizd.state.silences import Silence, Silences
 
@@ -48,6 +49,19 @@ class Present:
             return self._silences.current
         # Without new windows, the fold does not notice that a silence ends.
         return tuple(silence for silence in self._silences.current if silence.until_ms > self.stale_until_ms)
+
+    @property
+    def token_warning(self) -> str | None:
+        """A clause if streams are refused for their token while data is missing; else ``None``.
+
+        Anyone can cause refusals, so they are no warning while all nodes send data.
+        """
+        refusals = self._cluster.token_refusals.clause
+        if not refusals:
+            return None
+        streams = [status.stream for status in self._cluster.statuses.nodes.values() if status.verdict != LEFT]
+        has_all_data = TALKING in streams and set(streams) <= {TALKING, NEVER_OPENED}
+        return None if has_all_data else f"{refusals}: compare the tokens of the nodes with --publish-token-file"
 
     def summary(self, newest: Summary) -> PresentSummary:
         """Return the summary for clients.

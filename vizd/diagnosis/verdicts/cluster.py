@@ -14,6 +14,7 @@ from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.node_timeouts import NodeTimeouts
 from vizd.diagnosis.verdicts.nodes.stream_marks import ProcessChange, StreamMarks
 from vizd.diagnosis.verdicts.nodes.swim_events import SwimEvents
+from vizd.diagnosis.verdicts.nodes.token_refusals import TokenRefusals
 from vizd.diagnosis.verdicts.nodes.watch_events import WatchEvents
 from vizd.diagnosis.verdicts.shards.shards import Shards
 from vizd.diagnosis.verdicts.status import Statuses
@@ -22,7 +23,7 @@ from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disk_probes import PROBE_KINDS
 from vizd.diagnosis.verdicts.storage.span import Engine, Span
 from vizd.diagnosis.verdicts.storage.spans import SPAN_KINDS, Spans, stall_indexes
-from vizd.eventlog.marks import PublisherMark, requests_simulation_end
+from vizd.eventlog.marks import UNAUTHENTICATED, PublisherMark, requests_simulation_end
 from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import kind_table
@@ -55,9 +56,11 @@ class Cluster:
     :ivar client_writes: on which nodes the writes of clients fail.
     :ivar spans: the flushes, compactions and stalls that have not ended.
     :ivar swim_events: turns Swim events into evidence.
+    :ivar token_refusals: the streams that were recently refused for their token.
     :ivar events: the events of the current window that were decoded, by their index.
     :ivar process_changes: the restarts and disconnects in that window, by the index of the mark that shows each.
     :ivar replaced_marks: the indexes of the marks in that window that are not from the newest process of a member.
+    :ivar have_refusals_changed: that window has changed the clause of ``token_refusals``.
     :ivar has_forgotten_simulation: that window has removed all members and shards, which were simulated. It has no
         events.
     """
@@ -92,6 +95,8 @@ class Cluster:
             election_ms=election_ms,
         )
         self.spans = Spans(self.time, self.members)
+        self.token_refusals = TokenRefusals()
+        self.have_refusals_changed = False
         self.events: dict[int, Event] = {}
         self.process_changes: dict[int, ProcessChange] = {}
         self.replaced_marks: set[int] = set()
@@ -114,6 +119,8 @@ class Cluster:
         for mark_index, mark, event_indexes in group_by_mark(window, needed_indexes):
             if mark is not None and mark.is_of_node:
                 self._process_mark(mark_index, mark)
+            elif mark is not None and mark.end == UNAUTHENTICATED:
+                self.token_refusals.add(mark.invalid, self.time.now_ms)
             is_replaced = mark_index in self.replaced_marks
             for index in event_indexes:
                 event = read_event(window, index, mark, is_replaced=is_replaced)
@@ -180,6 +187,7 @@ class Cluster:
             self.shards.process_missed_writes()
             self._node_timeouts.process_second()
             update_load(self.time, self.members.evidence.values())
+            self.have_refusals_changed = self.token_refusals.process_second(self.time.now_ms)
         node_changes = self.members.settle()
         for node in self.client_writes.settle(self.shards.explain_failures):
             self.shards.reconsider_node(node)
@@ -196,6 +204,7 @@ class Cluster:
         self.events.clear()
         self.process_changes.clear()
         self.replaced_marks.clear()
+        self.have_refusals_changed = False
         if self.has_forgotten_simulation:
             self.has_forgotten_simulation = False
             self.members.labels.drop_released()

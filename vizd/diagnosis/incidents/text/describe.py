@@ -21,7 +21,7 @@ from vizd.diagnosis.incidents.text.effects import (
     total_sentences,
     unopened_clauses,
 )
-from vizd.diagnosis.incidents.text.node_advice import lost_majorities
+from vizd.diagnosis.incidents.text.node_advice import lost_majorities, may_be_locked_out
 from vizd.diagnosis.incidents.text.steps import steps_of
 from vizd.diagnosis.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
 from vizd.diagnosis.incidents.tracking.absence import EXPIRED, Absence
@@ -158,7 +158,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     affected = AffectedShards.of_problems(cluster, lasting, cause.absences)
     rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
     impact = impact_of(record, cluster.statuses)
-    text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected, impact)])
+    refusals = cluster.token_refusals.clause if may_be_locked_out(cluster, cause.absences) else ""
+    text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected, impact), refusals])
 
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
     is_urgent = severity == CRITICAL or affected.is_any_in_doubt

@@ -21,7 +21,15 @@ from vizd.diagnosis.verdicts.phrases import MAX_LISTED, all_of, inflected, joine
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 from vizd.eventlog.marks import CLOSED, SILENT
 
-__all__ = ["LostMajorities", "is_safe_to_end", "logs_text", "lost_majorities", "node_actions", "node_checks"]
+__all__ = [
+    "LostMajorities",
+    "is_safe_to_end",
+    "logs_text",
+    "lost_majorities",
+    "may_be_locked_out",
+    "node_actions",
+    "node_checks",
+]
 
 _LONG_ABSENCE_MS = 240_000
 """Before this, a node is more likely to come back than to be gone for good. A host needs minutes to restart."""
@@ -104,6 +112,27 @@ def _works_steadily(cluster: Cluster, node: int) -> bool:
 # Actions.
 
 
+def may_be_locked_out(cluster: Cluster, absences: Sequence[Absence]) -> bool:
+    """Return whether refused tokens can explain all of these absences.
+
+    Anyone can cause refusals, so they must not distract from a node that the other nodes report as failed.
+    """
+    kinds = {absence.kind for absence in absences} - {LEFT}
+    return bool(cluster.token_refusals.clause and kinds) and kinds <= {CLOSED, SILENT}
+
+
+def _token_text(cluster: Cluster, absences: Sequence[Absence]) -> str:
+    """Return the advice for refused tokens. It names the other cause too, because a notification has only one."""
+    nodes = {absence.node for absence in absences if absence.kind != LEFT}
+    are_all_watched = all(map(cluster.members.is_watched, nodes))
+    sender = "vizctl watch, if you use it," if are_all_watched else "{node}"
+    template = (
+        f"Compare the token of {sender} with the daemon's --publish-token-file."
+        " If the token is listed, check whether {node} [runs|run] and can reach the daemon."
+    )
+    return cluster.members.labels.clause(template, nodes)
+
+
 def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lost: LostMajorities) -> Iterator[Advice]:
     """Yield what brings the nodes back. Only a node whose process is known to have ended has to be started."""
     members = cluster.members
@@ -113,6 +142,8 @@ def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lo
     unneeded = ended - needed
     unwatched = members.unwatched & {absence.node for absence in absences if absence.kind == SILENT}
 
+    if may_be_locked_out(cluster, absences):
+        yield Advice(_token_text(cluster, absences))
     if needed:
         yield Advice(_start_text(cluster, needed, lost))
     # The other nodes may be running. Several kinds of absence share a rule, which gives its advice once.
