@@ -1,4 +1,4 @@
-"""``replay`` and ``simulate`` do not replace connected nodes."""
+"""``replay`` and ``simulate`` do not replace connected nodes, and stay out of the log of real ones."""
 
 from pathlib import Path
 
@@ -73,8 +73,14 @@ class ConnectedNodesTests(VizctlCase):
         self.assertIn("no\\x1b[31mde (1)", line)
         self.assertIn("--force", line)
         self.check_connected()
+
+    def test_the_log_of_a_real_node_that_is_away_is_refused_and_stays_unchanged(self) -> None:
+        file = self.exported()
         self.disconnect()
-        self.vizctl("replay", file, *self.options, "--speed", "max")
+        event_count = self.daemon.get("/api/stats")[1]["total_events_received"]
+        for command in (("replay", file, "--speed", "max"), ("simulate", "--seconds", "1")):
+            self.assertRegex(self.trouble(*command, *self.options), "the log of a real cluster.* --force$")
+        self.assertEqual(self.daemon.get("/api/stats")[1]["total_events_received"], event_count)
 
     def test_a_replay_with_force_replaces_the_node(self) -> None:
         self.vizctl("replay", self.exported(), *self.options, "--speed", "max", "--force")
@@ -94,14 +100,15 @@ class ConnectedNodesTests(VizctlCase):
         [line] = self.vizctl("simulate", *self.options, "--seconds", "1", status=1).stderr.splitlines()
         self.assertIn("(1)", line)
         self.check_connected()
-        self.vizctl("simulate", *self.options, "--seconds", "0.5", "--as-of-today")  # It has other node numbers.
+        with_other_numbers = self.trouble("simulate", *self.options, "--seconds", "1", "--as-of-today")
+        self.assertIn("the log of a real cluster", with_other_numbers)
         self.check_connected()
 
     def test_the_url_is_not_needed(self) -> None:
         file = self.exported()
         options = (*self.options, "--url", f"http://{self.closed_port()}")
         self.assertIn("(1)", self.trouble("replay", file, *options))
-        self.vizctl("simulate", *options, "--seconds", "0.3", "--as-of-today")
+        self.assertIn("(1)", self.trouble("simulate", *options, "--seconds", "1"))
 
     def test_the_module_of_the_simulator_is_refused_too(self) -> None:
         done = simulate(*self.options, "--seconds", "1")

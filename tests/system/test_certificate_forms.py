@@ -33,7 +33,7 @@ class CertificateFormsTests(SynchronousTestCase):
             cert, key_file, ca = (self.changed(change(each.read_text())) for each in files)
             daemon = Daemon("--tls-cert", cert, "--tls-key", key_file, "--tls-client-ca", ca)
             self.addCleanup(daemon.kill)
-            self.assertEqual(request_connected_nodes(f"127.0.0.1:{daemon.grpc_port}", None, client), {})
+            self.assertEqual(request_connected_nodes(f"127.0.0.1:{daemon.grpc_port}", None, client).connected, {})
 
     def test_a_trusted_certificate_of_openssl_counts_as_a_ca(self) -> None:
         other = Authority(Path(self.mktemp()).absolute(), "another")
@@ -43,7 +43,7 @@ class CertificateFormsTests(SynchronousTestCase):
         daemon = Daemon("--tls-cert", str(cert), "--tls-key", str(key), "--tls-client-ca", ca)
         self.addCleanup(daemon.kill)
         client = tls_credentials(self.authority.path, *other.signed("node"))
-        self.assertEqual(request_connected_nodes(f"127.0.0.1:{daemon.grpc_port}", None, client), {})
+        self.assertEqual(request_connected_nodes(f"127.0.0.1:{daemon.grpc_port}", None, client).connected, {})
 
     def test_the_check_refuses_a_key_that_grpc_cannot_use_and_the_daemon_warns(self) -> None:
         for kind, key in (

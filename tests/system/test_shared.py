@@ -45,10 +45,10 @@ class SameTests(SharedCase):
         self.publisher(two, 8, "eight")
         connected = partial(request_connected_nodes, f"127.0.0.1:{two.grpc_port}", None, None)
         two.wait_until(lambda: len(two.get("/api/coverage")[1]["nodes"]) == 2)
-        self.assertEqual(connected(), {7: "seven", 8: "eight"})
+        self.assertEqual(connected(), ({7: "seven", 8: "eight"}, True))
         there.close()
         two.wait_until(lambda: not two.get("/api/coverage")[1]["nodes"][0]["connected"])
-        self.assertEqual(connected(), {8: "eight"})
+        self.assertEqual(connected().connected, {8: "eight"})
 
     def test_a_node_moves_and_all_daemons_have_the_same_events(self) -> None:
         self.redis()

@@ -42,7 +42,7 @@ with_grpc_target = click.option(
 )
 """Adds the parameter ``target``. The command has to pass it through ``grpc_target``."""
 with_force = click.option(
-    "--force", is_flag=True, help="publish even if the same nodes are connected, and replace them"
+    "--force", is_flag=True, help="publish even to the log of a real cluster, and replace connected nodes"
 )
 with_publish_token = click.option(
     "--publish-token-file",

@@ -1,12 +1,13 @@
 """Asks a daemon about its nodes, for programs that publish in the name of a node.
 
 If a program publishes as a node that is connected, the daemon treats it as a newer process of this node. It ends the
-stream of the running node, and refuses that node until it is restarted. The simulator and ``vizctl replay`` therefore
-check first with ``request_connected_nodes``. A watcher asks with ``request_node``, from its event loop, whether a node
-publishes by itself.
+stream of the running node, and refuses that node until it is restarted. And a simulation stays in the log of a real
+cluster for good. The simulator and ``vizctl replay`` therefore check first with ``request_connected_nodes``. A watcher
+asks with ``request_node``, from its event loop, whether a node publishes by itself.
 """
 
 from collections.abc import Callable, Collection, Mapping
+from typing import NamedTuple
 
 import grpc
 import grpc.aio
@@ -31,7 +32,14 @@ from vizd.wire.vizd_pb2 import (
     ListConnectedNodesResponse,
 )
 
-__all__ = ["ListingNotOffered", "conflict_message", "request_connected_nodes", "request_node"]
+__all__ = [
+    "NO_NODES",
+    "DaemonNodes",
+    "ListingNotOffered",
+    "conflict_message",
+    "request_connected_nodes",
+    "request_node",
+]
 
 LIST_METHOD = f"{SERVICE}/ListConnectedNodes"
 DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
@@ -39,6 +47,20 @@ MAX_NAMES = 5
 """An error message names this many nodes, and counts the others."""
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
 """The statuses with which a proxy that passes on only ``Publish`` refuses ``LIST_METHOD``."""
+
+
+class DaemonNodes(NamedTuple):
+    """The nodes of a daemon's log.
+
+    :ivar connected: the names of the connected nodes, by their numbers.
+    :ivar has_real_nodes: a node that is not simulated has published to the log. It need not be connected.
+    """
+
+    connected: Mapping[int, str]
+    has_real_nodes: bool
+
+
+NO_NODES = DaemonNodes(connected={}, has_real_nodes=False)
 
 
 class ListingNotOffered(Exception):
@@ -52,8 +74,8 @@ def request_connected_nodes(
     is_cancelled: Callable[[], bool] = lambda: False,
     *,
     tls_terms: TlsTerms | None = None,
-) -> dict[int, str]:
-    """Ask a daemon, and return the names of its connected nodes by their numbers.
+) -> DaemonNodes:
+    """Ask a daemon, and return its nodes.
 
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     :param credentials: those for TLS; ``None``: no TLS.
@@ -75,13 +97,14 @@ def request_connected_nodes(
     except grpc.RpcError as error:
         if error.code() in _NOT_OFFERED:
             warning = (
-                f"{target} does not list the daemon's nodes, so it is not known whether one with the same number is"
-                f" connected: let the proxy pass on {LIST_METHOD}"
+                f"{target} does not list the daemon's nodes, so it is not known whether it has real ones:"
+                f" let the proxy pass on {LIST_METHOD}"
             )
             raise ListingNotOffered(warning) from None
         advice = TlsAdvice(tls_terms, credentials)
         raise DaemonError(advice.add_to(status_text(error))) from None
-    return {entry.node: entry.node_name for entry in response.nodes}
+    connected = {entry.node: entry.node_name for entry in response.nodes}
+    return DaemonNodes(connected, response.has_real_nodes)
 
 
 async def request_node(
@@ -111,13 +134,19 @@ async def request_node(
             raise DaemonError(status_text(error)) from None
 
 
-def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int]) -> str | None:
-    """Return an error message if one of ``nodes`` is connected; otherwise ``None``.
+def conflict_message(target: str, daemon_nodes: DaemonNodes, nodes: Collection[int]) -> str | None:
+    """Return an error message if one of ``nodes`` is connected, or the log has real nodes; otherwise ``None``.
 
-    :param connected: the result of ``request_connected_nodes`` for ``target``.
+    :param daemon_nodes: the result of ``request_connected_nodes`` for ``target``.
     :param nodes: the numbers under which a tool wants to publish.
     """
+    connected = daemon_nodes.connected
     conflicts = [f"{escape_unprintable(connected[node])} ({node})" for node in sorted(nodes) if node in connected]
+    if not conflicts and daemon_nodes.has_real_nodes:
+        return (
+            f"the daemon at {target} has the log of a real cluster. Simulated nodes would make its verdicts wrong until"
+            " you start a new log: use another daemon, or --force"
+        )
     if not conflicts:
         return None
     names = ", ".join(conflicts[:MAX_NAMES])

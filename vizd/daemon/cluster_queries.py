@@ -70,6 +70,10 @@ class ClusterQueries:
                 members.append(replace(member, is_talking=False, heard_ms_ago=heard_ms_ago))
         return members
 
+    def has_real_nodes(self) -> bool:
+        """Return whether a real node, or a watcher in its name, has published to the log."""
+        return bool(self.folds.publishers.real_nodes())
+
     def _check_storing(self) -> None:
         stall = self.current_stall()
         if stall is not None:

@@ -72,7 +72,7 @@ def create_ingest(
         registry=context.registry,
         inbox=context.inbox,
         settings=settings,
-        cluster=ClusterCallbacks(queries.list_members, queries.list_silences, describe_members),
+        cluster=ClusterCallbacks(queries.list_members, queries.list_silences, describe_members, queries.has_real_nodes),
         reactor=context.reactor,
         refusal_log=RefusalLog(context.refusals, context.monotonic),
         node_ownership=node_handover,

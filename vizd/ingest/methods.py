@@ -41,11 +41,13 @@ class ClusterCallbacks:
     :ivar list_silences: returns the silences that have not ended.
     :ivar describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log stores
         nothing.
+    :ivar has_real_nodes: returns whether a real node has published to the log.
     """
 
     list_members: Callable[[], Sequence[ClusterMember]]
     list_silences: Callable[[], Sequence[Silence]]
     describe_members: Callable[[], Sequence[ClusterMember]]
+    has_real_nodes: Callable[[], bool]
 
 
 class Methods:
@@ -69,8 +71,9 @@ class Methods:
         list_members = partial(ask_reactor, cluster.list_members)
         list_silences = partial(ask_reactor, cluster.list_silences)
         describe_members = partial(ask_reactor, cluster.describe_members)
+        has_real_nodes = partial(ask_reactor, cluster.has_real_nodes)
         self._health = health.aio.HealthServicer()
-        self._node_queries = NodeQueries(registry, claims, describe_members)
+        self._node_queries = NodeQueries(registry, claims, describe_members, has_real_nodes)
         self._operator_marks = OperatorMarks(inbox)
         self._forget_calls = ForgetCalls(self._operator_marks, list_members, check_name)
         self._silence_calls = SilenceCalls(self._operator_marks, list_members, list_silences, check_name)

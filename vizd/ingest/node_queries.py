@@ -1,6 +1,6 @@
 """Handles ``ListConnectedNodes`` and ``DescribeNode`` calls, in the gRPC thread. They change nothing.
 
-The simulator asks whether real nodes are connected before it publishes. A watcher asks what the daemon knows about a
+The simulator asks whether the log has real nodes before it publishes. A watcher asks what the daemon knows about a
 node before it publishes for it. See ``docs/reference/grpc.md``.
 """
 
@@ -29,16 +29,19 @@ class NodeQueries:
         registry: Registry,
         claims: NodeClaims | None,
         describe_members: Callable[[], Awaitable[Sequence[ClusterMember]]],
+        has_real_nodes: Callable[[], Awaitable[bool]],
     ) -> None:
         """
         :param registry: the streams of this daemon.
         :param claims: knows the streams of the other daemons; ``None``: no other daemon shares the log.
         :param describe_members: returns the members of the cluster. It may raise ``CallError`` while the log stores
             nothing.
+        :param has_real_nodes: returns whether the log has stored a stream of a real node.
         """
         self._registry = registry
         self._claims = claims
         self._describe_members = describe_members
+        self._has_real_nodes = has_real_nodes
 
     async def list_connected_nodes(
         self, _request: ListConnectedNodesRequest, _context: Any
@@ -51,7 +54,8 @@ class NodeQueries:
         publishers += [stream.known.publisher for stream in self._registry.streams.values() if not stream.silent]
         # A watcher's own stream is not a node.
         names = {publisher.node: publisher.name for publisher in publishers if not is_watcher(publisher.incarnation)}
-        response = ListConnectedNodesResponse()
+        has_real_nodes = any(publisher.is_real_node for publisher in publishers) or await self._has_real_nodes()
+        response = ListConnectedNodesResponse(has_real_nodes=has_real_nodes)
         for node, name in sorted(names.items()):
             response.nodes.add(node=node, node_name=name)
         return response

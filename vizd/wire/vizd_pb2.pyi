@@ -117,7 +117,7 @@ class ListConnectedNodesRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class ListConnectedNodesResponse(_message.Message):
-    __slots__ = ("nodes",)
+    __slots__ = ("nodes", "has_real_nodes")
     class Node(_message.Message):
         __slots__ = ("node", "node_name")
         NODE_FIELD_NUMBER: _ClassVar[int]
@@ -126,8 +126,10 @@ class ListConnectedNodesResponse(_message.Message):
         node_name: str
         def __init__(self, node: _Optional[int] = ..., node_name: _Optional[str] = ...) -> None: ...
     NODES_FIELD_NUMBER: _ClassVar[int]
+    HAS_REAL_NODES_FIELD_NUMBER: _ClassVar[int]
     nodes: _containers.RepeatedCompositeFieldContainer[ListConnectedNodesResponse.Node]
-    def __init__(self, nodes: _Optional[_Iterable[_Union[ListConnectedNodesResponse.Node, _Mapping]]] = ...) -> None: ...
+    has_real_nodes: bool
+    def __init__(self, nodes: _Optional[_Iterable[_Union[ListConnectedNodesResponse.Node, _Mapping]]] = ..., has_real_nodes: _Optional[bool] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
     __slots__ = ("hello", "events", "node_ended")

@@ -35,7 +35,7 @@ PUBLISH = f"/{SERVICE}/Publish"
 Metadata = Sequence[tuple[str, str]]
 NOW_MS = 1_764_547_200_000
 """The time of the daemon's wall clock, which stands still."""
-EMPTY_CLUSTER = ClusterCallbacks(list_members=tuple, list_silences=tuple, describe_members=tuple)
+EMPTY_CLUSTER = ClusterCallbacks(list_members=tuple, list_silences=tuple, describe_members=tuple, has_real_nodes=bool)
 
 
 async def ask_directly(question: Callable[[], Any]) -> Any:

@@ -21,7 +21,13 @@ from vizd.cli.output import Output
 from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.cli.text import file_name_text, quantity_text
-from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import (
+    NO_NODES,
+    DaemonNodes,
+    ListingNotOffered,
+    conflict_message,
+    request_connected_nodes,
+)
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
 from vizd.client.tls_advice import VIZCTL_TERMS_WITHOUT_CERTIFICATE
@@ -43,14 +49,11 @@ class _CheckedIncident(IncidentReader):
         """:param target: the daemon's gRPC port, for the error message."""
         super().__init__(file)
         self._target = target
-        self._protected: dict[int, str] = {}
+        self._protected = NO_NODES
 
-    def protect(self, connected: dict[int, str]) -> None:
-        """Refuse the items of connected nodes, which a replay would replace.
-
-        :param connected: their names, by number.
-        """
-        self._protected = connected
+    def protect(self, daemon_nodes: DaemonNodes) -> None:
+        """Refuse the items of connected nodes, which a replay would replace; and all if the log has real nodes."""
+        self._protected = daemon_nodes
 
     def items(self) -> Iterator[Item]:
         """Yield the items of the file, as ``IncidentReader`` does.
@@ -91,7 +94,7 @@ def replay_file(
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     :param speed: a multiple of real time; ``None``: as fast as the daemon accepts.
     :param keep_times: keep the times of the events. Otherwise the incident starts now.
-    :param force: publish even as nodes that are connected, which replaces them.
+    :param force: publish even to the log of real nodes, and as nodes that are connected, which replaces them.
     :param publish_token_file: the file with the token for the gRPC port; ``None``: use ``options.token_file``.
     """
     with _exit_on_errors(name):
@@ -141,10 +144,10 @@ def _exit_on_errors(name: str) -> Iterator[None]:
         exit_with_error(str(error))
 
 
-def _connected_nodes(target: str, token: Token | None, credentials: grpc.ChannelCredentials | None) -> dict[int, str]:
-    """Return the names of the connected nodes by their numbers.
+def _connected_nodes(target: str, token: Token | None, credentials: grpc.ChannelCredentials | None) -> DaemonNodes:
+    """Return the nodes of the daemon.
 
-    If a proxy does not pass on the request, this prints a warning and returns an empty map.
+    If a proxy does not pass on the request, this prints a warning and returns no nodes.
 
     :raises CannotReplay: no daemon answers at ``target``, or it refuses the token.
     """
@@ -154,7 +157,7 @@ def _connected_nodes(target: str, token: Token | None, credentials: grpc.Channel
         raise CannotReplay(f"no daemon at {target} accepted a stream ({error})") from None
     except ListingNotOffered as error:
         click.echo(f"vizctl: warning: {error}", err=True)
-        return {}
+        return NO_NODES
 
 
 def _show_progress(update_bar: UpdateProgress, incident: IncidentReader, reached_ms: int) -> None:

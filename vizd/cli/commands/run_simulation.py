@@ -17,7 +17,13 @@ import click
 import grpc
 
 from vizd.cli.running import PIPE_CLOSED, exit_with_error
-from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import (
+    NO_NODES,
+    DaemonNodes,
+    ListingNotOffered,
+    conflict_message,
+    request_connected_nodes,
+)
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
 from vizd.client.tls_advice import VIZCTL_TERMS
@@ -96,7 +102,7 @@ def run_simulation(
 ) -> None:
     """Publish until a signal or ``--seconds``, and print the event counts.
 
-    Exit with 1 if no daemon has accepted a stream, or if another process publishes as one of these nodes.
+    Exit with 1 if no daemon has accepted a stream, its log has real nodes, or another process publishes as these nodes.
 
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     """
@@ -106,7 +112,7 @@ def run_simulation(
     deadline = _Deadline(options.seconds)
 
     try:
-        connected = {} if options.force else _wait_for_daemon(target, token, credentials, deadline)
+        daemon_nodes = NO_NODES if options.force else _wait_for_daemon(target, token, credentials, deadline)
     except DaemonError as error:
         # Scripts expect the counts in this case too. A runner that was never started has counts of 0.
         accounting = SimulationRunner(create_cluster(options), target).stop(timeout_s=0)
@@ -114,7 +120,7 @@ def run_simulation(
         exit_with_error(_no_daemon_text(target, [str(error)]))
 
     cluster = create_cluster(options)
-    conflict = conflict_message(target, connected, cluster.names)
+    conflict = conflict_message(target, daemon_nodes, cluster.names)
     if conflict:
         exit_with_error(conflict)
 
@@ -163,8 +169,8 @@ def create_cluster(options: SimulationOptions) -> SimulatedCluster:
 
 def _wait_for_daemon(
     target: str, token: Token | None, credentials: grpc.ChannelCredentials | None, deadline: _Deadline
-) -> dict[int, str]:
-    """Return the connected nodes as soon as a daemon answers. The time for its answer is added to the deadline.
+) -> DaemonNodes:
+    """Return the nodes of a daemon as soon as it answers. The time for its answer is added to the deadline.
 
     :raises DaemonError: no daemon has answered before the deadline.
     """
@@ -172,7 +178,7 @@ def _wait_for_daemon(
     while True:
         attempt_s = time.monotonic()
         try:
-            connected = _list_connected_nodes(target, token, credentials, deadline)
+            daemon_nodes = _list_connected_nodes(target, token, credentials, deadline)
         except DaemonError as error:
             deadline.sleep(until_s=attempt_s + RETRY_S)
             if deadline.is_reached:
@@ -182,12 +188,12 @@ def _wait_for_daemon(
                 _log.warning("waiting for a daemon at %s (%s)", target, logged_error)
         else:
             deadline.extend(by_s=time.monotonic() - attempt_s)
-            return connected
+            return daemon_nodes
 
 
 def _list_connected_nodes(
     target: str, token: Token | None, credentials: grpc.ChannelCredentials | None, deadline: _Deadline
-) -> dict[int, str]:
+) -> DaemonNodes:
     """Ask the daemon once. Warn, and return no nodes, if a proxy does not pass on the request.
 
     :raises DaemonError: it has not answered.
@@ -201,7 +207,7 @@ def _list_connected_nodes(
         return request_connected_nodes(target, token, credentials, should_give_up, tls_terms=VIZCTL_TERMS)
     except ListingNotOffered as error:
         _log.warning("warning: %s", error)
-        return {}
+        return NO_NODES
 
 
 def _print_counts(accounting: Accounting, is_json: bool) -> None:
