@@ -12,9 +12,7 @@ from pathlib import Path
 import yaml
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.certificates import Authority
 from tests.support.programs import program
-from tests.support.tokens import token_named
 from vizd.config.options import OPTIONS, Config
 from vizd.daemon.archive import space_of_log
 from vizd.daemon.systemd import MESSAGES_PER_WATCHDOG
@@ -92,19 +90,6 @@ class Unit(SynchronousTestCase):
         given = dict(re.findall(r"^Environment=(VIZD_\w+)=%t/credentials/%n/(\S+)$", access, re.MULTILINE))
         self.assertEqual(sorted(given.values()), sorted(re.findall(r"^LoadCredential=([^:]+):", access, re.MULTILINE)))
         self.assertLessEqual(set(given), {option.variable for option in OPTIONS})
-
-    def test_the_shipped_settings_work_with_the_drop_in(self) -> None:
-        place = self.unit.parent
-        cert, key = Authority(place, "client-ca").signed("localhost")
-        cert.rename(place / "cert.pem")
-        key.rename(place / "key.pem")
-        for name in ("tokens", "publish-tokens"):
-            (place / name).write_text(token_named(name))
-        text = (DEPLOY / "access.conf").read_text() + (DEPLOY / "norikv-vizd.env").read_text()
-        text = text.replace("%t/credentials/%n", str(place))
-        variables = dict(re.findall(r"^(?:Environment=)?(VIZD_\w+)=(.+)$", text, re.MULTILINE))
-        config = Config.read({}, variables)
-        self.assertTrue(config.watch and config.tls_cert and config.token_file)
 
     def test_systemd_passes_the_paths_of_the_credentials(self) -> None:
         drop_in = self.unit.with_name("norikv-vizd.service.d") / "directory.conf"

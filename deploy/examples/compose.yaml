@@ -17,6 +17,8 @@ services:
       - "127.0.0.1:9190:9090"
       - "127.0.0.1:9191:9091"
     environment:
+      # Every process of the host, and every container in the two networks below, can read, publish, silence and forget.
+      VIZD_ALLOW_ANONYMOUS: "true"
       # As --watch: the services of NoriKV's compose file.
       VIZD_WATCH: node1,node2,node3
       VIZD_DATA_DIR: /var/lib/norikv-vizd

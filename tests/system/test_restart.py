@@ -89,6 +89,17 @@ class RestartTests(SynchronousTestCase):
         scripts = section.split("```")[1::2] + re.findall(r"`(cp -a .*?)`", section)
         return [[program("bash"), "-ec", script] for script in scripts]
 
+    def test_the_manuals_restore_keeps_the_present_record_of_notifications_or_none(self) -> None:
+        _, restore, _ = self.recipes()
+        backup = self.directory.with_name("copy")
+        for folder, names in ((backup, ("notifications", "notifications-stale")), (self.directory, ("notifications",))):
+            folder.mkdir(exist_ok=True)
+            for name in names:
+                (folder / f"{name}.json").write_text(folder.name)
+        subprocess.run(restore, check=True, timeout=TIMEOUT_S)
+        records = {path.name: path.read_text() for path in self.directory.iterdir()}
+        self.assertEqual(records, {"notifications.json": self.directory.name})
+
     def test_the_manuals_backup_ends_beside_commits_and_is_restored_over_a_killed_daemon(self) -> None:
         back_up, restore, move = self.recipes()
         daemon = self.start()
