@@ -7,7 +7,7 @@ from unittest import mock
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.config.options import Config
+from vizd.config.options import Config, ConfigError
 from vizd.diagnosis.notify.receivers_file import read_all_receivers
 from vizd.tap import Options
 
@@ -58,8 +58,16 @@ class CommandLineTests(SynchronousTestCase):
     def test_files_of_receivers_add_up_and_a_url_counts_once(self) -> None:
         Path("one").write_text("json://a.example/")
         Path("two").write_text("json://b.example/\njson://a.example/")
-        receivers = read_all_receivers(parsed("--notify-file=one", "--notify-file=two").notify_file)
+        receivers = read_all_receivers(parsed("--notify-file=one", "--notify-file=two", "--demo").notify_file)
         self.assertEqual(list(map(str, receivers)), ["line 1 of file 1 (JSON)", "line 1 of file 2 (JSON)"])
+
+    def test_notifications_need_a_stored_log_or_a_demo(self) -> None:
+        Path("one").write_text("json://a.example/")
+        for option in "--data-dir=data", "--default-data-dir=data", "--redis-url=redis://localhost", "--demo":
+            self.assertEqual(len(parsed("--notify-file=one", option).notify_file), 1)
+        for options, environment in ({}, {}), ({"default-data-dir": "data"}, {"VIZD_DATA_DIR": ""}):
+            error = self.assertRaises(ConfigError, Config.read, options, environment | {"VIZD_NOTIFY_FILE": "one"})
+            self.assertRegex(str(error), "--notify-file needs a stored log.* add --data-dir")
 
     def test_of_another_option_the_last_value_counts_with_a_warning(self) -> None:
         config = parsed("--port=1", "--port=2")

@@ -189,7 +189,8 @@ class StuckThreadTests(Case):
         self.systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         self.systemd.bind("")  # Linux selects an abstract name.
         variables = {"NOTIFY_SOCKET": f"@{self.systemd.getsockname()[1:].decode()}", "WATCHDOG_USEC": "300000"}
-        return self.alone(f"--notify-file={self.receivers}", *options, prelude=prelude, **variables)
+        options = (f"--notify-file={self.receivers}", f"--data-dir={self.place / 'data'}", *options)
+        return self.alone(*options, prelude=prelude, **variables)
 
     def take_signals(self) -> list[bytes]:
         """Return what systemd has received since the last call."""

@@ -89,7 +89,7 @@ class PrivateNamesTests(SynchronousTestCase):
         lost_names = {"twisted.web.server": "Request._handleStar", "apprise.plugins.jira": "JIRA_API_LOOKUP"}
         for module, name in lost_names.items():
             script = f"import {module}, vizd.command; del {module}.{name}; vizd.command.main()"
-            command = [sys.executable, "-c", script, "--check", f"--notify-file={receivers}"]
+            command = [sys.executable, "-c", script, "--check", "--demo", f"--notify-file={receivers}"]
             ran = subprocess.run(command, env={"PATH": os.defpath}, capture_output=True, text=True, timeout=60)
             self.assertEqual(ran.returncode, 1)
             self.assertRegex(ran.stderr, f"has no .*{name}; .* constraints.txt")

@@ -527,6 +527,12 @@ def _check_ports(config: Config) -> None:
 def _check_storage(config: Config) -> None:
     if config.redis_url and config.data_dir:
         raise ConfigError("--redis-url and --data-dir cannot be combined: use one of them")
+    has_stored_log = config.redis_url or config.data_dir
+    if config.notify_file and not (has_stored_log or config.demo or config.demo_file):
+        raise ConfigError(
+            "--notify-file needs a stored log, or a restart would forget a dead node and never close its alert:"
+            " add --data-dir DIRECTORY or --redis-url URL"
+        )
     redis_has_tls = config.redis_url is not None and config.redis_url.is_tls
     for option, path in (("--redis-ca", config.redis_ca), ("--redis-cert", config.redis_cert)):
         if path and not redis_has_tls:

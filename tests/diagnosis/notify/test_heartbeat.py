@@ -136,9 +136,11 @@ class DaemonProblemTests(SynchronousTestCase):
         return START_MS + round(self.clock.seconds() * 1_000) + self.clock_error_ms
 
     def start(self, *services: str, notify_file: Path | None = None) -> Vizd:
-        options = {"heartbeat-url": f"http://127.0.0.1:{self.monitor.port}/{SECRET}", "coalesce-ms": "500"}
+        url = f"http://127.0.0.1:{self.monitor.port}/{SECRET}"
+        options: dict[str, object] = {"heartbeat-url": url, "coalesce-ms": "500"}
         if notify_file is not None:
-            options["notify-file"] = str(notify_file)
+            # Only a demo may notify with a log in memory. Its service is not started.
+            options |= {"notify-file": str(notify_file), "demo": True}
         daemon = Vizd(Config.read(options, {}), self.clock, monotonic=self.clock.seconds, wall_ms=self.wall_ms)
         for name in (*services, "heartbeat"):
             daemon.getServiceNamed(name).startService()
