@@ -4,6 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.engine_cluster import EngineCluster
 from tests.support.sim.messages import Messages
+from vizd.diagnosis.incidents import condense
 
 
 class FlushUnfinishedTests(SynchronousTestCase):
@@ -14,6 +15,12 @@ class FlushUnfinishedTests(SynchronousTestCase):
     def findings(self) -> list[bool]:
         """Return whether each finding is open."""
         return [each.open for each in self.cluster.folds.insight.findings() if each.rule == "flush-unfinished"]
+
+    def keep_incident_open(self, seconds: int) -> None:
+        """Let the disk of the node run out, which is critical and stops no writes."""
+        for _ in range(seconds):
+            self.cluster.send(self.cluster.event("Lsm.DiskProbe", 1, node=1, ms=1, free_bytes=1, total_bytes=1 << 30))
+            self.cluster.wait(0.95)
 
     def test_it_is_critical_and_closes_if_the_flush_completes_after_all(self) -> None:
         self.cluster.talk(32)
@@ -31,6 +38,24 @@ class FlushUnfinishedTests(SynchronousTestCase):
             self.cluster.talk(160)
             incident = self.cluster.one()
             self.assertEqual((incident.open, incident.impact.may_have_lost_data), (False, is_later_flush))
+
+    def test_a_long_incident_remembers_the_result_of_a_flush_whose_problem_it_has_dropped(self) -> None:
+        self.patch(condense, "_KEPT_MS", 10_000)
+        for is_lost in False, True:
+            self.setUp()
+            cluster = self.cluster
+            cluster.talk(32)
+            self.keep_incident_open(5)
+            if is_lost:
+                cluster.start_flush()
+            cluster.complete_flush()
+            self.keep_incident_open(160)
+            self.assertEqual(cluster.one().impact.may_have_lost_data, is_lost)
+            cluster.start_flush()
+            self.keep_incident_open(32)
+            cluster.complete_flush()
+            self.keep_incident_open(2)
+            self.assertEqual((cluster.one().open, cluster.one().impact.may_have_lost_data), (True, is_lost))
 
     def test_a_large_flush_has_more_time(self) -> None:
         self.cluster.complete_flush()

@@ -7,7 +7,6 @@ template, ``[a|b]`` has the forms for one shard and for several.
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from vizd.diagnosis.findings.case import OVER
 from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
@@ -103,7 +102,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
     return Impact(
         shards=len(record.stopped_shards),
         no_writes_ms=record.no_writes_ms,
-        may_have_lost_data=any(_may_have_lost_data(record, name) for name in record.rules),
+        may_have_lost_data=any(map(record.may_have_lost_data, record.rules)),
         stopped_ms=record.stopped_ms,
         unknown_shards=len(record.risk_shards - record.stopped_shards),
         unknown_ms=record.unknown_ms,
@@ -116,15 +115,6 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
         stops=max(len(record.outages), record.most_stops),
     )
-
-
-def _may_have_lost_data(record: Record, rule: str) -> bool:
-    """Return whether the problems of one rule may have lost writes."""
-    traits = RULES_BY_NAME[rule].traits
-    if not traits.recovery_keeps_data:
-        return traits.may_lose_data
-    ends = {problem.end for problem in record.problems if problem.rule == rule}
-    return ends != {OVER}
 
 
 def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> Iterator[str]:

@@ -56,6 +56,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar series: the first and the last steps of the problems and absences that ``condense`` has processed.
     :ivar dropped_steps: the number of the steps between these.
     :ivar dropped_findings: the number of dropped problems that had a finding.
+    :ivar dropped_losses: by each rule with ``may_lose_data`` of which it has dropped problems, whether one of these
+        had ended without a recovery.
     :ivar condense_ms: when ``condense`` has to examine it again.
     :ivar rules: by the name of each rule that has had a problem in it, the number of those problems that last.
     :ivar severity: the worst severity of these rules.
@@ -120,6 +122,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     condense_ms: int = 0
     most_stops: int = 0
     has_failed_writes: bool = False
+    dropped_losses: dict[str, bool] = {}
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -198,7 +201,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         disproved_rule = problem.rule
         problem.rule = rule
         self.rules.setdefault(rule, 0)
-        if all(each.rule != disproved_rule for each in self.problems):
+        has_others = any(each.rule == disproved_rule for each in self.problems)
+        if not has_others and not self.dropped_losses.get(disproved_rule):
             del self.rules[disproved_rule]
 
     def update_state(self, now_ms: int) -> None:
@@ -240,6 +244,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.series += other.series
         self.dropped_steps += other.dropped_steps
         self.dropped_findings += other.dropped_findings
+        for rule, is_unrecovered in other.dropped_losses.items():
+            self._note_dropped_loss(rule, is_unrecovered=is_unrecovered)
         self.earlier_steps += other.earlier_steps
         self.earlier_ms = max(self.earlier_ms, other.earlier_ms)
         self.stopped_shards |= other.stopped_shards
@@ -253,8 +259,23 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         # Its next version is not delayed, because the other one ends now.
         self.shown_ms = 0
 
+    def _note_dropped_loss(self, rule: str, *, is_unrecovered: bool) -> None:
+        self.dropped_losses[rule] = is_unrecovered or self.dropped_losses.get(rule, False)
+
+    def may_have_lost_data(self, rule: str) -> bool:
+        """Return whether the problems of one of its rules may have lost writes."""
+        traits = RULES_BY_NAME[rule].traits
+        if not traits.recovery_keeps_data:
+            return traits.may_lose_data
+        are_unrecovered = [problem.end != OVER for problem in self.problems if problem.rule == rule]
+        # A stored record may have dropped all its problems of this rule without a note.
+        return any(are_unrecovered) or self.dropped_losses.get(rule, not are_unrecovered)
+
     def drop(self, ended: Set[Problem | Absence]) -> None:
         """Drop some ended problems and absences, whose steps ``series`` has."""
         self.dropped_findings += sum(1 for problem in self.problems if problem.finding and problem in ended)
+        for problem in self.problems:
+            if problem.traits.may_lose_data and problem in ended:
+                self._note_dropped_loss(problem.rule, is_unrecovered=problem.end != OVER)
         self.problems = [problem for problem in self.problems if problem not in ended]
         self.absences = [absence for absence in self.absences if absence not in ended]
