@@ -177,12 +177,25 @@ groups:
           runbook: docs/howto/alerts.md#norikvvizdstoresnothing
 
       # The daemon tries again within a minute, or within 10 minutes if the receiver has sent Retry-After.
+      # Another daemon with the same log can take over, so its messages count too.
       - alert: NorikvVizdNotificationsFail
         expr: >-
           sum by (job, instance, line, service) (increase(norikv_vizd_notifications_total{result="failed"}[3m])) > 0
           unless on (job, instance, line) increase(norikv_vizd_notifications_total{result="sent"}[3m]) > 0
+          unless on (job, instance, line) (
+            increase(norikv_vizd_notifications_total{result="failed"}[3m])
+            * on (job, instance) group_left (log) topk by (job, instance) (1, last_over_time(norikv_vizd_log_info[11m]))
+            and on (job, log, line, service) increase(norikv_vizd_notifications_total{result="sent"}[3m])
+            * on (job, instance) group_left (log) topk by (job, instance) (1, last_over_time(norikv_vizd_log_info[11m])) > 0
+          )
           or sum by (job, instance, line, service) (increase(norikv_vizd_notifications_total{result="failed"}[11m])) > 0
           unless on (job, instance, line) increase(norikv_vizd_notifications_total{result="sent"}[11m]) > 0
+          unless on (job, instance, line) (
+            increase(norikv_vizd_notifications_total{result="failed"}[11m])
+            * on (job, instance) group_left (log) topk by (job, instance) (1, last_over_time(norikv_vizd_log_info[11m]))
+            and on (job, log, line, service) increase(norikv_vizd_notifications_total{result="sent"}[11m])
+            * on (job, instance) group_left (log) topk by (job, instance) (1, last_over_time(norikv_vizd_log_info[11m])) > 0
+          )
         for: 4m
         labels: {severity: critical}
         annotations:

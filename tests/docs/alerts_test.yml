@@ -242,6 +242,26 @@ tests:
       - {expr: 'count(ALERTS{line="1"})', eval_time: 9m, exp_samples: []}
       - {expr: 'count(ALERTS)', eval_time: 11m15s, exp_samples: []}
 
+  - interval: 15s
+    name: a failed message raises no alert if another daemon of the same log sends it
+    input_series:
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="a", log="shared"}', values: 1x80}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x8 3x72}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="b", log="shared"}', values: 1x80}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="b", line="1", service="Slack", result="sent"}', values: 0x9 1x71}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="c", log="other"}', values: 1x80}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="c", line="1", service="Slack", result="failed"}', values: 0x8 3x72}
+      # Both daemons of this log fail, after one has sent an earlier message.
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="d", log="third"}', values: 1x80}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="d", line="1", service="Slack", result="failed"}', values: 0x8 3+0.3x72}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="e", log="third"}', values: 1x80}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="e", line="1", service="Slack", result="failed"}', values: 0x9 3+0.3x71}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="e", line="1", service="Slack", result="sent"}', values: 0x4 1x76}
+    promql_expr_test:
+      - expr: 'count by (instance) (count_over_time(ALERTS{alertname="NorikvVizdNotificationsFail", alertstate="firing"}[12m]))'
+        eval_time: 12m
+        exp_samples: [{labels: '{instance="c"}', value: 1}, {labels: '{instance="d"}', value: 1}, {labels: '{instance="e"}', value: 1}]
+
   - interval: 1m
     name: a short-lived certificate raises an alert only when its renewal is overdue
     input_series:

@@ -65,6 +65,31 @@ class Alerts(SynchronousTestCase):
             self.assertGreaterEqual(cases.count(f"alertname: {name},"), 1, f"{name} is never silent")
             self.assertGreaterEqual(cases.count(f'alertname="{name}"'), 1, f"{name} never fires")
 
+    def test_the_recipe_for_planned_work_silences_a_rule_with_several_parts(self) -> None:
+        [recipe] = re.findall(r"`([^`]*silence_remaining_seconds[^`]*)`", (DOCS / "howto/planned-work.md").read_text())
+        rules = {
+            rule["alert"]: rule for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]
+        }
+        silenced = recipe.replace("EXPRESSION", rules["NorikvVizdCriticalIncident"]["expr"])
+        series = {}
+        for instance, silence_s in ("silenced", 1_800), ("other", 0):
+            labels = f'job="norikv-vizd", instance="{instance}"'
+            series[f"norikv_vizd_build_info{{{labels}}}"] = "1x5"
+            series[f'norikv_vizd_incident_info{{{labels}, id="x", severity="critical", title="x"}}'] = "1x5"
+            series[f"norikv_vizd_silence_remaining_seconds{{{labels}}}"] = f"{silence_s}x5"
+        firing = [{"labels": '{instance="other"}', "value": 1}]
+        test = {
+            "interval": "1m",
+            "input_series": [{"series": name, "values": values} for name, values in series.items()],
+            "promql_expr_test": [
+                {"expr": f"count by (instance) ({silenced})", "eval_time": "5m", "exp_samples": firing}
+            ],
+        }
+        path = Path(self.mktemp())
+        path.write_text(json.dumps({"tests": [test]}))
+        tested = promtool("test", "rules", path)
+        self.assertEqual(tested.returncode, 0, tested.stdout + tested.stderr)
+
     def test_their_metrics_exist(self) -> None:
         for file in (ALERTS, ALERTS_TEST):
             named = set(METRIC_NAME.findall(file.read_text()))

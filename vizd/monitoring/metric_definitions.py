@@ -169,8 +169,8 @@ NODE_SILENCE = _gauge(
 )
 NOTIFICATIONS = _counter(
     "notifications",
-    "Messages to the receiver in a line of --notify-file. `result` is `sent`, `failed` for each attempt, or `dropped`"
-    " for an incident whose end it has not accepted for a day.",
+    "Messages to the receiver in a line of --notify-file. `result` is `sent` once no recipient is left out, `failed`"
+    " for each attempt, or `dropped` for an incident whose end it has not accepted for a day.",
     labels=("line", "service", "result"),
 )
 HEARTBEATS = _counter(
