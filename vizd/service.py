@@ -153,7 +153,7 @@ class Vizd(MultiService):
         )
         certificates = context.credentials.certificates
         expiry_warnings = ExpiryWarnings(certificates, reactor, context.wall_ms)
-        notifier = create_notifier(context, folds, self._staleness, lambda: self.status.expiries(), memory)
+        notifier = create_notifier(context, log.epoch, folds, self._staleness, lambda: self.status.expiries(), memory)
         self._present = Present(folds.silences, folds.cluster)
         self._stream = self._create_stream_parts()
         self._staleness.listen(self._show_staleness)

@@ -255,8 +255,8 @@ def _create_with_own_log(
 
 def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials: "Credentials") -> Service:
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
+    from vizd.daemon.notifications import create_memory
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
-    from vizd.diagnosis.notify.stores import Memory
     from vizd.eventlog.redis.cluster_name import OtherCluster
     from vizd.eventlog.redis.connector import Connector
     from vizd.service import CannotStart, Vizd, create_incident_dir
@@ -265,7 +265,7 @@ def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials
     create_incident_dir(config)
     supervisor = SupervisorNotifier(os.environ, reactor)
     # All these daemons share it, so that a new one does not repeat the notifications of the last.
-    memory = Memory()
+    memory = create_memory(config, reactor)
 
     def create_daemon(config: Config, shared: SharedLog) -> Vizd:
         return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)

@@ -3,15 +3,22 @@
 This module decides where the notifier records what it has sent, and when the heartbeat is withheld.
 """
 
+import hashlib
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+import msgspec
+
+from vizd import __version__
+from vizd.config.options import Config
 from vizd.daemon.context import Context
 from vizd.folds import Folds
 from vizd.monitoring.health import DaemonStatus
 from vizd.staleness import StalenessMonitor
 from vizd.util.certificate_expiry import Expiry
+from vizd.util.reactor_interfaces import IThreadedReactor
 
 # These are imported only when they are used, so that a daemon without them starts sooner.
 if TYPE_CHECKING:
@@ -19,14 +26,35 @@ if TYPE_CHECKING:
     from vizd.diagnosis.notify.service import Notifier
     from vizd.diagnosis.notify.stores import Memory
 
-__all__ = ["create_heartbeat", "create_notifier"]
+__all__ = ["create_heartbeat", "create_memory", "create_notifier"]
 
 _FOLD_FAILURE_MS = 60_000
 """After an error in a fold, the heartbeat is withheld for this time. An error that keeps recurring thus stops it."""
 
 
+def create_memory(config: Config, reactor: IThreadedReactor) -> "Memory":
+    """Return where a process with a log in Redis records its notifications, apart from Redis.
+
+    It sends its own alarms while Redis is down. So only a file can tell the next process that they are open.
+    """
+    from vizd.diagnosis.notify.stores import FileStore, Memory
+
+    directory = config.default_data_dir
+    if directory is None or not config.notify_file:
+        return Memory()
+    # This does not keep the daemon from starting. The store warns when it can't write.
+    with suppress(OSError):
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    # Daemons on one host may be given the same directory, and none may close the alert of another.
+    return Memory(
+        staleness=FileStore(directory / f"notifications-stale-{config.port}.json", reactor),
+        certificates=FileStore(directory / f"notifications-certificate-{config.port}.json", reactor),
+    )
+
+
 def create_notifier(
     context: Context,
+    log_epoch: bytes,
     folds: Folds,
     staleness: StalenessMonitor,
     expiries: Callable[[], Sequence[Expiry]],
@@ -39,6 +67,7 @@ def create_notifier(
     config = context.config
     if not context.credentials.receivers:
         return None
+    from vizd.diagnosis.notify.basis import Basis
     from vizd.diagnosis.notify.inputs import Settings
     from vizd.diagnosis.notify.service import Notifier
     from vizd.diagnosis.notify.stores import FileStore, Memory, RedisStore
@@ -59,6 +88,7 @@ def create_notifier(
         repeat_s=config.notify_repeat_hours * 3_600,
         cluster_name=config.cluster_name,
         public_url=config.public_url,
+        basis=None if folds.lacks_state else Basis(log=log_epoch.hex(), rules=_digest_of_rules(folds)),
     )
     return Notifier(
         settings,
@@ -73,6 +103,11 @@ def create_notifier(
         monotonic=context.monotonic,
         wall_ms=context.wall_ms,
     )
+
+
+def _digest_of_rules(folds: Folds) -> str:
+    encoded = msgspec.json.encode([__version__, folds.settings], order="deterministic")
+    return hashlib.sha256(encoded).hexdigest()[:16]
 
 
 def create_heartbeat(

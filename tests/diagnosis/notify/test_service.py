@@ -7,6 +7,7 @@ from pathlib import Path
 from urllib.request import urlopen
 
 from tests.support.durations import timed
+from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, run_to_end
 from tests.support.processes.shared_case import SharedCase
 from tests.support.web.scrape import Scrape
@@ -15,6 +16,10 @@ from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
 
 DIED = "prod-eu: CRITICAL: db-2 died."
 ENDED = "prod-eu: ENDED: db-2 died."
+SHORT_WAITS = """
+from vizd.diagnosis.notify import dispatcher, stale_alarm
+dispatcher._CATCH_UP_S, stale_alarm._OPENS_AFTER_MS, stale_alarm._ENDS_AFTER_MS = 0.1, 0, 0
+"""
 
 
 class NotifierTests(SharedCase):
@@ -33,8 +38,8 @@ class NotifierTests(SharedCase):
             "--incident-end-s=1",
         ]
 
-    def alone(self, *options: str) -> Daemon:
-        daemon = Daemon(*options)
+    def alone(self, *options: str, prelude: str = "") -> Daemon:
+        daemon = Daemon(*options, prelude=prelude)
         self.addCleanup(daemon.kill)
         return daemon
 
@@ -115,6 +120,35 @@ class NotifierTests(SharedCase):
         self.server.ask("FLUSHALL")
         daemon.wait_for("restarting with the current log")
         daemon.wait_until(lambda: "db-2 died." in self.server.ask("HGET", "{norikv-vizd}:notifications", "state"))
+
+    def test_a_restart_without_the_rule_of_an_incident_ends_it(self) -> None:
+        webhook = self.webhook()
+        directory = Path(self.mktemp()).absolute()
+        options = [*self.options(webhook), f"--data-dir={directory}"]
+        first = self.alone(*options)
+        self.kill_node(first)
+        first.wait_for("sent to line 1")
+        first.end()
+        thresholds = directory / "thresholds.json"
+        thresholds.write_text('{"node-dead": {"enabled": false}}')
+        self.alone(*options, f"--insight-config={thresholds}", prelude=SHORT_WAITS)
+        self.assertEqual(webhook.titles(2), [DIED, ENDED])
+
+    def test_a_daemon_that_restarts_while_redis_is_down_ends_only_its_own_alarm(self) -> None:
+        self.redis()
+        webhook = self.webhook()
+        options = [*self.options(webhook), f"--default-data-dir={Path(self.mktemp()).absolute()}"]
+        port_option = f"--port={reserved_port()}"
+        first = self.daemon(*options, port_option, prelude=SHORT_WAITS)
+        self.server.kill()
+        first.wait_for("sent to line 1.*stores no events")
+        first.end()
+        self.server.start()
+        other = self.daemon(*options, prelude=SHORT_WAITS)
+        self.kill_node(other)
+        self.assertEqual(webhook.titles(2)[1], DIED)
+        self.daemon(*options, port_option, prelude=SHORT_WAITS).wait_for("sent to line 1.*ENDED.*stores events again")
+        self.assertEqual(webhook.posts[2]["vizd"]["id"], webhook.posts[0]["vizd"]["id"])
 
     def test_a_url_in_place_of_the_file_is_not_repeated(self) -> None:
         done = run_to_end("--check", f"--notify-file=json://127.0.0.1/{SECRET}")

@@ -3,6 +3,8 @@
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
+from vizd.diagnosis.notify.basis import Basis
+
 __all__ = ["Settings", "Situation"]
 
 
@@ -15,6 +17,7 @@ class Settings:
     :ivar cluster_name: starts the title of each message.
     :ivar public_url: the address of the page, for a link to the incident.
     :ivar names_ids: messages name the id of their incident, because ``vizctl`` knows it.
+    :ivar basis: that of the incidents; ``None`` if they are not those of a log that was read in full.
     """
 
     severity: str = "critical"
@@ -22,6 +25,7 @@ class Settings:
     cluster_name: str | None = None
     public_url: str | None = None
     names_ids: bool = True
+    basis: Basis | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +37,7 @@ class Situation:
     :ivar count_threatened: returns how many shards take no writes, or may soon turn out to take none.
     :ivar failing_nodes: the nodes on which writes fail, whichever shards these are for.
     :ivar log_ms: the time of the log; 0 if it is not known.
+    :ivar log_seq: the newest window of the log that the daemon has read.
     :ivar is_silenced: an operator has silenced the whole cluster.
     :ivar silenced_nodes: the nodes that operators have silenced.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
@@ -46,6 +51,7 @@ class Situation:
     count_threatened: Callable[[], int] = lambda: 0
     failing_nodes: frozenset[int] = frozenset()
     log_ms: int = 0
+    log_seq: int = 0
     is_silenced: bool = False
     silenced_nodes: frozenset[int] = frozenset()
     caveat: str = ""

@@ -11,6 +11,7 @@ import msgspec
 
 from vizd.diagnosis.incidents.incident import Impact, Incident
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
+from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.relapse import Danger, RelapseDetector
 from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, Outage, Stake, level_of
@@ -80,6 +81,8 @@ class Notice(msgspec.Struct):
     :ivar relapses: decides when a critical problem is news again.
     :ivar severity: the highest so far; ``None`` if a stored notice lacks it.
     :ivar merged_ids: the incidents with a notice that have become a part of this one, and so get no end of their own.
+    :ivar basis: that of the last daemon that has found the incident; ``None`` if it is not known.
+    :ivar found_seq: up to which window that daemon had read the log.
     """
 
     id: str
@@ -106,6 +109,8 @@ class Notice(msgspec.Struct):
     shards: tuple[int, ...] = ()
     to_ms: int | None = None
     merged_ids: tuple[str, ...] = ()
+    basis: Basis | None = None
+    found_seq: int = 0
 
     @property
     def incident_id(self) -> str:
@@ -241,6 +246,28 @@ class Notice(msgspec.Struct):
         self.is_ending = True
         self.is_lost = True
         self.lines = ["The daemon has lost this incident. The problem may still last."]
+        self.advice = []
+
+    def is_outdated(self, basis: Basis | None) -> bool:
+        """Return whether it is open, and only other rules than those of this basis have found it in the same log."""
+        return self.level != ENDED and self.basis is not None and self.basis.is_revised_by(basis)
+
+    def is_about(self, incident: Incident) -> bool:
+        """Return whether an incident with another id has the same problem. An id ends with the seq of its start."""
+        has_same_start = self.id.rpartition(".")[0] == incident.id.rpartition(".")[0]
+        has_ended_before = incident.to_ms is not None and incident.to_ms < self.from_ms
+        is_alike = incident.nodes == self.nodes and (has_same_start or incident.title == self.title)
+        return is_alike and not has_ended_before
+
+    def withdraw(self, now_s: float) -> None:
+        """End it, because the present rules do not find the incident."""
+        self.level = ENDED
+        self.ended_s = now_s
+        self.is_ending = True
+        self.has_timed_out = True
+        self.lines = [
+            "With its new settings or version, the daemon no longer reports this. The problem may still last."
+        ]
         self.advice = []
 
     def release_id(self) -> None:

@@ -151,7 +151,11 @@ class Schedule:
         is_severe_enough = level_of(incident.severity) >= level_of(self._settings.severity)
         if incident.part_of is not None:
             self._merge(incident.id, incident.part_of)
-        elif notice is not None or is_severe_enough:
+        elif is_severe_enough:
+            if notice is None:
+                self._continue_outdated(incident)
+            self._update_notice(incident)
+        elif notice is not None and not self._may_be_withdrawn(notice, incident):
             self._update_notice(incident)
         if not incident.open:
             self._versions.pop(incident.id, None)
@@ -159,6 +163,21 @@ class Schedule:
             self._state.ended[incident.id] = None
             self._note_change()
         self._drop_excess()
+
+    def _continue_outdated(self, incident: Incident) -> None:
+        """Let an incident take over the notice that other rules have made for it under another id."""
+        if incident.from_ms > self._stored_ms:
+            return
+        for notice in self._state.notices.values():
+            is_unclaimed = notice.is_outdated(self._settings.basis) and notice.id not in self._versions
+            if is_unclaimed and notice.is_about(incident):
+                self._merge(notice.id, incident.id)
+                return
+
+    def _may_be_withdrawn(self, notice: Notice, incident: Incident) -> bool:
+        """Return whether the present rules give an open incident a lower severity than those that have reported it."""
+        is_lower = incident.open and level_of(incident.severity) < notice.level
+        return is_lower and notice.is_outdated(self._settings.basis) and not self._has_caught_up
 
     def _is_open_again(self, incident: Incident) -> bool:
         """Return whether an id that has ended is open again, as in a new log or in one that has gone back."""
@@ -237,10 +256,20 @@ class Schedule:
         :param incidents: the newest version of each, after this daemon has had time to read the log.
         """
         self._has_caught_up = True
-        self.end_lost({incident.id for incident in incidents})
         for incident in incidents:
             if incident.id in self._state.ended:
                 self.observe(incident)
+        self._withdraw_outdated()
+        self.end_lost({incident.id for incident in incidents})
+
+    def _withdraw_outdated(self) -> None:
+        """End the notices about incidents that the present rules do not find, although the log has their windows."""
+        for notice in self._state.notices.values():
+            is_unclaimed = notice.is_outdated(self._settings.basis) and notice.id not in self._versions
+            # A log that was restored from a backup has the same epoch, but can lack these windows.
+            if is_unclaimed and self._situation.log_seq >= notice.found_seq:
+                notice.withdraw(self.now_s)
+                self._note_change()
 
     def end_lost(self, known_ids: Collection[str]) -> None:
         """End the open notices about incidents that the log does not have any more."""
@@ -259,6 +288,7 @@ class Schedule:
             outbox.release_shared_alerts()
         for notice in list(self._state.notices.values()):
             if notice.id in self._versions:
+                self._note_basis(notice)
                 self._advance_outage(notice, self._versions[notice.id])
                 self._advance_relapse(notice, self._versions[notice.id])
                 self._advance_nodes(notice, self._versions[notice.id])
@@ -267,6 +297,13 @@ class Schedule:
             if notice.level == ENDED:
                 self._advance_end(notice)
         self._release_held()
+
+    def _note_basis(self, notice: Notice) -> None:
+        # This alone is no reason to store the state: the windows up to the last stored change are what counts.
+        notice.found_seq = self._situation.log_seq
+        if notice.basis != self._settings.basis:
+            notice.basis = self._settings.basis
+            self._note_change()
 
     def _hold(self, notice: Notice) -> None:
         if notice.held_s is None:

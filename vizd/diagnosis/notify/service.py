@@ -75,7 +75,7 @@ class Notifier(Service):
             on_start=lambda _: _report_start(receivers),
         )
         # The other messages have no link and no id, because the log has no such incident.
-        local_settings = replace(settings, public_url=None, names_ids=False)
+        local_settings = replace(settings, public_url=None, names_ids=False, basis=None)
         stale_dispatcher = Dispatcher(
             settings=local_settings,
             source=stale_source,

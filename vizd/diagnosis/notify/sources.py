@@ -65,6 +65,7 @@ class LogSource:
             count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
             failing_nodes=frozenset(cluster.client_writes.failing),
             log_ms=cluster.time.now_ms,
+            log_seq=cluster.time.position.seq,
             is_silenced=any(not silence.nodes for silence in silences),
             silenced_nodes=frozenset(node for silence in silences for node in silence.nodes),
             caveat=caveat,

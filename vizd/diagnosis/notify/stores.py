@@ -149,7 +149,7 @@ class Memory:
 
 
 class FileStore(Store):
-    """A file in ``--data-dir``. It is never replaced unless it has been read.
+    """A file of one process. It is never replaced unless it has been read.
 
     While it can't be read, as when it belongs to root, the state is saved in an interim file. The first start that
     can read both joins them. Damaged files are set aside.
@@ -160,8 +160,12 @@ class FileStore(Store):
         self._reactor = reactor
         self._unread: set[Path] = set()
         self._damaged: set[Path] = set()
+        self._newest: bytes | None = None
+        """The last argument of ``save``. The next daemon of this process needs it, even if the disk is full."""
 
     async def load(self) -> bytes:
+        if self._newest is not None:
+            return self._newest
         self._unread.clear()
         contents = {path: await self._read(path) for path in self._paths}
         if all(contents.values()):
@@ -194,6 +198,7 @@ class FileStore(Store):
         self._damaged = set(self._paths) - self._unread
 
     async def save(self, state: bytes) -> None:
+        self._newest = state
         await self._in_thread(lambda: self._replace_files(state))
 
     async def _in_thread(self, call: Callable[[], T]) -> T:
