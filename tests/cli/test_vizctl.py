@@ -71,6 +71,23 @@ class OutputTests(VizctlCase):
             self.assertRegex(done.stderr, warning)
             self.assertNotIn("log begins", done.stdout)
 
+    def test_a_history_from_before_the_log_says_so_once(self) -> None:
+        self.publish()
+        done = self.vizctl("history", "--url", self.url, "--from", "-1h")
+        self.assertEqual((len(done.stdout.splitlines()), done.stderr.count("log begins at")), (3, 1))
+        first_line = self.ask("history", "--from", "-1h", "--json").splitlines()[0]
+        self.assertEqual(json.loads(first_line)["gap"]["reason"], "restart")
+
+    def test_history_and_export_say_that_the_future_is_not_final(self) -> None:
+        self.publish()
+        in_an_hour = str(self.daemon.get("/api/state")[1]["at"] + 3_600_000)
+        last_line = self.ask("history", "--to", in_an_hour).splitlines()[-1]
+        self.assertRegex(last_line, r"^-- not final from \S+ to \S+: ask for this time again later \(pending\)$")
+        for end, is_pending in ((in_an_hour, True), ("now", False)):
+            done = self.vizctl("export", "--url", self.url, "--to", end, "--json", self.mktemp())
+            self.assertEqual("the rest is not final" in done.stderr, is_pending)
+            self.assertEqual(json.loads(done.stdout)["pending_from_ms"] is not None, is_pending)
+
     def test_filters_and_limits_select_events(self) -> None:
         self.publish()
         self.assertEqual(len(self.ask("history", "--types", "RAFT,wal").splitlines()), 2)
@@ -486,6 +503,18 @@ class RareAnswerTests(VizctlCase):
         self.assertEqual(lines, [EVENT_LINE, f"-- missing {span}: unknown number of events (restart)", EVENT_LINE])
         self.assertRegex(messages[0], "status 502.*reconnecting")
         self.assertRegex(" ".join(daemon.targets), "=here.*at=1050.*/ws/events.*=new")
+
+    def test_history_with_follow_asks_again_while_the_start_of_the_new_log_is_pending(self) -> None:
+        restart = {"type": "gap", "from_ms": None, "to_ms": 2_000, "windows": None, "events": None, "reason": "restart"}
+        pending = GAP | {"from_ms": 1_400, "to_ms": 2_000, "reason": "pending"}
+        window = WINDOW | {"window_start": 1_500, "window_end": 1_550}
+        history = [[{"gap": pending}, TOTALS], [window, TOTALS]]
+        states = [STATE, STATE | {"at": 2_000, "position": "new"}]
+        stats = [{"oldest_event_ms": 500}]
+        daemon = ScriptedDaemon(self, [BATCH, restart], [ERROR], stats=stats, state=states, history=history)
+        lines, messages = self.run_with(daemon, "history", "--follow", status=1)
+        self.assertIn("to 1970-01-01T00:00:01.500Z", lines[-1])
+        self.assertIn("has not stored its newest events yet", messages[0])
 
     def test_tail_refers_to_history_only_for_events_that_the_log_may_have(self) -> None:
         gaps = [GAP | {"type": "gap", "reason": reason} for reason in ("slow", "trimmed")]

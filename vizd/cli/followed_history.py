@@ -70,6 +70,10 @@ async def _find_restart(api: Api, reached_ms: int) -> Restart:
     # With an end, the request waits for the windows that have begun and are not stored yet.
     items = [item async for item in api.history(from_ms=from_ms, to_ms=now_ms, limit=1)]
     starts_ms = [item["window_start"] for item in items if "events" in item]
+    is_pending = any(item["gap"]["reason"] == "pending" for item in items if "gap" in item)
+    if is_pending and not starts_ms:
+        # The first window may be among those that wait, so the end of the gap is not known.
+        raise DaemonError(f"{api.address.url}: the daemon has not stored its newest events yet", retryable=True)
     gap_to_ms = min(starts_ms, default=now_ms)
     return Restart(gap_from_ms, gap_to_ms, position)
 

@@ -83,7 +83,7 @@ class LastEvents:
         history = self._api.history(from_ms=from_ms, **self._filter_lists, last=count)
         async for item in newest_items(history, count):
             if "gap" in item:
-                output.print_gap(item["gap"])
+                output.print_history_gap(item["gap"], from_ms)
             elif "events" in item:
                 self._history_to_ms = item["window_start"] + 1
                 for event in item["events"]:

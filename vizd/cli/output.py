@@ -122,6 +122,14 @@ class Output:
             reason = escape_unprintable(gap["reason"])
             click.echo(_coloured(f"-- {_gap_text(gap)} ({reason}){remark}", "red"))
 
+    def print_history_gap(self, gap: Mapping[str, Any], from_ms: int | None) -> None:
+        """Print a gap of a history that starts at ``from_ms``. Call ``warn_if_start_is_missing`` at its end."""
+        # That warning says the same, in words that also fit the first start of a daemon.
+        is_before_log = gap["reason"] == "restart" and gap["from_ms"] == from_ms
+        is_for_programs = self.is_json or self.csv_columns
+        if is_for_programs or not is_before_log:
+            self.print_gap(gap)
+
     def print_finding(self, text: str, severity: str, is_open: bool) -> None:
         """Print the line of a finding, or the title of an incident, in the colour of its severity while it is open.
 
@@ -247,6 +255,8 @@ def _gap_text(gap: Mapping[str, Any]) -> str:
     span = ""
     if gap.get("from_ms") is not None:
         span = f" from {time_text(gap['from_ms'])} to {time_text(gap.get('to_ms'))}"
+    if gap["reason"] == "pending":
+        return f"not final{span}: ask for this time again later"
     if gap.get("events") is None:
         return f"missing{span}: unknown number of events"
     return f"missing{span}: {gap['events']:,} events in {gap['windows']:,} windows"

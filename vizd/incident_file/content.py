@@ -26,6 +26,7 @@ class Exported:
     :ivar events: the number of events in these.
     :ivar keys: the number of events in the state before the first window, which has one for each key.
     :ivar gaps: the number of places at which the daemon no longer had the windows.
+    :ivar pending_from_ms: the file ends at this time, because the rest of the requested span was not final.
     """
 
     from_ms: int
@@ -34,12 +35,14 @@ class Exported:
     events: int
     keys: int
     gaps: int
+    pending_from_ms: int | None = None
 
 
 class _Header(msgspec.Struct):
     """The item of the chunk ``header``, as far as it is needed here."""
 
     from_ms: int
+    to_ms: int | None = None
 
 
 class _Totals(msgspec.Struct):
@@ -58,7 +61,10 @@ class ContentCounter:
     :ivar exported: the result after the chunk ``end``; ``None`` before it, and if an earlier chunk is damaged.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, requested_to_ms: int | None = None) -> None:
+        """:param requested_to_ms: the end of the span that the daemon was asked for, if it is known."""
+        self._requested_to_ms = requested_to_ms
+        self._pending_from_ms: int | None = None
         self.from_ms = 0
         self.to_ms = 0
         self.exported: Exported | None = None
@@ -75,8 +81,10 @@ class ContentCounter:
             return
         match chunk.head.kind:
             case "header":
-                self.from_ms = _first_item(chunk, _Header).from_ms
-                self.to_ms = self.from_ms
+                header = _first_item(chunk, _Header)
+                self.from_ms = self.to_ms = header.from_ms
+                if header.to_ms is not None and header.to_ms < (self._requested_to_ms or 0):
+                    self._pending_from_ms = header.to_ms
             case "state":
                 self._keys += chunk.head.events
             case "index" | "windows":
@@ -90,6 +98,7 @@ class ContentCounter:
                     events=totals.events,
                     keys=self._keys,
                     gaps=totals.gaps,
+                    pending_from_ms=self._pending_from_ms,
                 )
 
 

@@ -36,7 +36,7 @@ async def export(
     :raises DaemonError: a request failed, the daemon has no events of this time span, or the file is not complete.
     :raises OSError: the file cannot be written.
     """
-    return await _receive(api, api.export_file(from_ms=from_ms, to_ms=to_ms), file, progress)
+    return await _receive(api, api.export_file(from_ms=from_ms, to_ms=to_ms), file, progress, to_ms)
 
 
 async def download(api: Api, incident_id: str, file: Writable, progress: Progress = _show_no_progress) -> Exported:
@@ -48,10 +48,12 @@ async def download(api: Api, incident_id: str, file: Writable, progress: Progres
     return await _receive(api, api.incident_file(incident_id), file, progress)
 
 
-async def _receive(api: Api, pieces: AsyncGenerator[bytes, None], file: Writable, progress: Progress) -> Exported:
+async def _receive(
+    api: Api, pieces: AsyncGenerator[bytes, None], file: Writable, progress: Progress, to_ms: int | None = None
+) -> Exported:
     """Write the pieces of an answer to a file, and return what it contains."""
     finder = ChunkFinder()
-    counter = ContentCounter()
+    counter = ContentCounter(requested_to_ms=to_ms)
     async with aclosing(pieces):
         async for piece in pieces:
             # The finder would take an empty piece for the end of the file.

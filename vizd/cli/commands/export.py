@@ -72,7 +72,11 @@ async def export_file(
             else:
                 exported = await download(api, incident_id, destination, show_progress)
         await destination.drain()
-    _print_result(Output(options.is_json), exported, destination.size_bytes)
+    output = Output(options.is_json)
+    _print_result(output, exported, destination.size_bytes)
+    if exported.pending_from_ms is not None:
+        end_text = time_text(exported.pending_from_ms)
+        output.print_warning(f"the file ends at {end_text}, because the rest is not final: export it again later")
 
 
 async def _end_of_bar_ms(api: Api, to_ms: int | None) -> int:

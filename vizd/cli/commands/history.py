@@ -124,7 +124,7 @@ async def _print_items(
     with progress_bar(has_bar) as update_progress:
         async for item in items:
             if "gap" in item:
-                output.print_gap(item["gap"])
+                output.print_history_gap(item["gap"], from_ms)
             elif "events" in item:
                 # Without --from, the bar starts at the first batch.
                 bar_start_ms = bar_start_ms or item["window_start"]
