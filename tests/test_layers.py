@@ -39,7 +39,7 @@ ALLOWED_PACKAGES = {
     "diagnosis/availability": ("messages", "eventlog.window", "state.codec", "diagnosis.verdicts.status",
                                "diagnosis.incidents", "util.time_units"),
     "legacy": ("eventlog.window", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.incidents"),
-    "stream": ("events", "messages", "eventlog", "state", "util.bounded", "util.time_units"),
+    "stream": ("events", "messages", "eventlog", "state", "util.bounded", "util.name_hints", "util.time_units"),
     "schema": ("events", "messages", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.engines",
                "stream"),
     "access": ("util",),

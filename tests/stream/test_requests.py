@@ -91,6 +91,9 @@ class WellFormedTests(SynchronousTestCase):
         self.assert_reads({"id": {"a": [1]}, "type": "filter", "later": True}, FilterMessage())
         self.assertEqual(parse_message(msgpack.packb({"a": b"\xfe", "type": "ping"}), True), PingMessage())
 
+    def test_a_mistaken_key_with_null_is_the_same_as_none(self) -> None:
+        self.assert_reads({"type": "history", "from_ms": 1, "to_ms": 2, "types": None}, HistoryMessage(1, 2))
+
     def test_messagepack_may_have_any_form_of_the_same_map(self) -> None:
         self.assertEqual(parse_message(b"\xde\x00\x01\xd9\x04type\xda\x00\x04ping", True), PingMessage())
 
@@ -108,6 +111,11 @@ WRONG_MAPS: list[tuple[Any, str, str]] = [
     ({"type": "Ping"}, "unknown_type", "'Ping'"),
     ({"type": "x" * 100_000}, "unknown_type", "'xxx"),
     ({"Type": "ping"}, "unknown_type", "type is missing"),
+    ({"type": "filter", "node": [1]}, "invalid", "'node' is unknown here: use nodes"),
+    ({"type": "filter", "kinds": ["Raft.VoteReq"]}, "invalid", "'kinds' is unknown here: use types"),
+    ({"type": "filter", "filter": {"nodes": [1]}}, "invalid", "the known names are nodes, types, shards, state"),
+    ({"type": "history", "from": 1, "to": 2}, "invalid", "'from' is unknown here: use from_ms"),
+    ({"type": "history", "from_ms": 1, "to_ms": 2, "types": ["Raft"]}, "invalid", "first send a filter message"),
     ({"type": "filter", "nodes": 1}, "invalid", "nodes"),
     ({"type": "filter", "nodes": "1,2"}, "invalid", "nodes"),
     ({"type": "filter", "nodes": {"1": 2}}, "invalid", "nodes"),

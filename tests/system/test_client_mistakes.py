@@ -1,4 +1,4 @@
-"""The warnings of a real daemon about clients that lose events, or get others than they have asked for."""
+"""The refusals and warnings of a real daemon for clients that would lose events, or get others than they want."""
 
 import json
 import signal
@@ -49,37 +49,42 @@ class MistakeTests(SharedCase):
     def test_a_reused_incarnation_is_noticed_with_a_log_in_redis(self) -> None:
         self.check_incarnations_after_a_restart(f"--redis-url={self.redis().url}")
 
-    def test_a_parameter_gets_the_nearest_name_or_all_names(self) -> None:
+    def test_a_mistaken_parameter_is_refused_with_a_hint(self) -> None:
         daemon = self.start()
-        for target in ("history?since=1&pretty=1", "export?start=1&until=2", "incidents/x/report?idd=1"):
-            daemon.get(f"/api/{target}")
-        self.assertEqual(
-            [line.rpartition(": ")[2] for line in lines_with("ignores the parameter", daemon)],
-            [
-                "the nearest known one is from",
-                "the known ones are from, to, types, nodes, shards, limit, last",
-                "the nearest known one is from",
-                "the nearest known one is to",
-                "it has no parameters",
-            ],
-        )
+        for target, text in (
+            ("/api/history?type=Raft", "'type' is unknown here: use types"),
+            ("/api/history?node%5B0%5D=1", "'node' is unknown here: use nodes"),
+            ("/api/export?start=1", "'start' is unknown here: use from"),
+            ("/api/state?to=1", "'to' is unknown here: the known names are at, types, nodes, shards"),
+            ("/api/history?format=csv", "'format' is unknown here"),
+            ("/api/history?types=Raft;Swim", "types: a semicolon ends the list"),
+            ("/api/history?shards%5B%5D=1;;2", "shards: a semicolon ends the list"),
+            ("/ws/events?jsn", "'jsn' is unknown here: use json"),
+            ("/ws/events?from=0", "'from' is unknown here"),
+        ):
+            status, body = daemon.get(target)
+            self.assertEqual((status, body["error"]["code"]), (400, "parameter"), target)
+            self.assertIn(text, body["error"]["message"])
 
-    def test_a_flag_without_a_value_stays_false_and_the_log_names_the_remedy(self) -> None:
+    def test_other_parameters_are_ignored_with_a_warning(self) -> None:
         daemon = self.start()
-        with daemon.watch("?json&state=false&findings=&paused=false&incidents&incidents=0") as ws:
-            self.assertIsInstance(ws.recv(TIMEOUT_S), bytes)
-        self.assertEqual(daemon.get("/api/incidents?open")[0], 200)
-        remedies = [line.rpartition(": ")[2] for line in lines_with("as false, because it has no value", daemon)]
-        self.assertEqual(remedies, ["use findings=true", "use json=true", "use open=true"])
+        for target in (
+            "/api/history?pretty=1",
+            "/api/stats?types=wal",
+            "/health?node=1;2",
+            "/api/history?_=1&rnd=2&nonce=3&token=4&format=json&json=true&12345",
+            "/api/history?types=wal;nodes=1;",
+            "/api/history?limit=1;2&nodes=1&2&to_ms",
+        ):
+            self.assertEqual(daemon.get(target)[0], 200, target)
+        hints = [line.rpartition(": ")[2] for line in lines_with("ignores the parameter", daemon)]
+        known = "the known ones are from, to, types, nodes, shards, limit, last"
+        self.assertEqual(hints[:2], [known, "it has no parameters"])
 
-    def test_a_semicolon_still_ends_a_list_and_the_log_names_the_comma(self) -> None:
+    def test_a_flag_without_a_value_is_true(self) -> None:
         daemon = self.start()
-        with daemon.watch("?json=true&nodes=1;2") as ws:
-            self.assertEqual(hear(ws)["type"], "connected")
-        for query in ("types=wal;nonsense", "shards%5B%5D=1;;2", "types=wal;nodes=1;", "limit=1;2&nodes=1&2"):
-            self.assertEqual(daemon.get(f"/api/history?{query}")[0], 200)
-        names = [line.split("'")[3] for line in lines_with("separate items with a comma", daemon)]
-        self.assertEqual(names, ["nodes", "types", "shards"])
+        with daemon.watch("?json&incidents=") as ws:
+            self.assertEqual([json.loads(ws.recv(TIMEOUT_S))["type"] for _ in range(2)], ["connected", "summary"])
 
     def test_a_program_with_the_origin_of_a_websocket_is_told_to_send_none(self) -> None:
         daemon = self.start()
@@ -93,7 +98,7 @@ class MistakeTests(SharedCase):
         with daemon.watch() as ws:
             for number in range(20):
                 ws.send(json.dumps({"type": "pause", f"key-{number}": 1}))
-            ws.send('{"type":"filter","node":[1]}')
+            ws.send('{"type":"filter","level":1}')
             ws.send('{"type":"ping"}')
             self.assertEqual([hear(ws)["type"] for _ in range(2)], ["connected", "pong"])
         for node in range(10):
@@ -104,4 +109,4 @@ class MistakeTests(SharedCase):
         # One further line counts the others.
         self.assertEqual(len(lines_with("the message pause ignores", daemon)), LogRateLimiter.BURST + 1)
         self.assertEqual(len(lines_with(REMEDY, daemon)), LogRateLimiter.BURST + 1)
-        self.assertEqual(len(lines_with("the message filter ignores the key 'node'", daemon)), 1)
+        self.assertEqual(len(lines_with("the message filter ignores the key 'level'", daemon)), 1)

@@ -47,6 +47,7 @@ class RateTests(SynchronousTestCase):
     def test_too_many_requests_are_answered_with_429_and_retry_after(self) -> None:
         self.assertEqual([self.get().status for _ in range(7)], [200] * 5 + [429] * 2)
         answer = self.get()
+        self.assertEqual(answer.status_line, "HTTP/1.1 429 Too Many Requests")
         self.assertEqual((answer.json["error"]["code"], answer.headers["retry-after"]), ("rate", "1"))
         self.assertEqual(self.admission.refusals, {"rate": 3})
         self.clock.advance(1)

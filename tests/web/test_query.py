@@ -9,7 +9,7 @@ from twisted.web.http import parse_qs
 from tests.support.search import given
 from vizd.stream.filter import Filter
 from vizd.web.endpoints.history import HistoryEndpoint
-from vizd.web.query import AT, InvalidParameter, Query, flags_without_value
+from vizd.web.query import AT, InvalidParameter, Query
 from vizd.web.websocket.endpoint import EventsEndpoint
 
 DECLARED = {each.name: each for endpoint in (HistoryEndpoint, EventsEndpoint) for each in endpoint.operation.parameters}
@@ -17,7 +17,7 @@ DECLARED = {each.name: each for endpoint in (HistoryEndpoint, EventsEndpoint) fo
 
 def query(text: str) -> Query:
     """Return the query as twisted.web parses it."""
-    return Query(parse_qs(text.encode(), 1), list(DECLARED.values()))
+    return Query(parse_qs(text.encode(), 1), list(DECLARED.values()), f"/path?{text}".encode())
 
 
 def read(parameters: Query, name: str) -> Any:
@@ -26,9 +26,15 @@ def read(parameters: Query, name: str) -> Any:
 
 
 class FlagsWithoutValueTests(SynchronousTestCase):
+    def test_a_flag_without_a_value_is_true(self) -> None:
+        for text in ("json", "json=", "nodes=1&json", "nodes=1;json"):
+            self.assertIs(read(query(text), "json"), True, text)
+
+    def test_a_value_wins_over_the_bare_name(self) -> None:
+        self.assertIs(read(query("json=0&json"), "json"), False)
+
     def test_a_question_mark_in_a_value_starts_no_parameter(self) -> None:
-        target = b"/ws/events?paused&next=/page?json"
-        self.assertEqual(flags_without_value(target, list(DECLARED.values())), ["paused"])
+        self.assertIs(read(query("paused&next=/page?json"), "json"), False)
 
 
 class QueryTests(SynchronousTestCase):
@@ -73,7 +79,7 @@ class QueryTests(SynchronousTestCase):
     def test_a_flag_is_true_or_false_in_any_case(self) -> None:
         for text, right in (
             ("json=true", True), ("json=TRUE", True), ("json=1", True), ("json=false", False), ("json=False", False),
-            ("json=0", False), ("json=", False), ("", False),
+            ("json=0", False), ("json=", True), ("", False),
         ):  # fmt: skip
             self.assertIs(read(query(text), "json"), right, text)
         for value in ("yes", "2", "tru", "%00"):

@@ -24,6 +24,10 @@ The daemon sends the events of a NoriKV cluster to its clients, and clients can 
 frames with `json=true`, else MessagePack in binary frames, with the same keys and values. A client can send either
 encoding. Clients must ignore unknown types and keys, because newer daemons may send more of them.
 
+A `filter` or `history` message has no effect, and gets an `error`, if it has an unknown key that is near a known one,
+or that another message or path takes. Other unknown keys are ignored. The query of the opening request follows the
+rules of `/api/openapi.json`.
+
 If the daemon has a token file, the opening request needs a token: in the header `Authorization: Bearer T` or, from a
 browser, as one of the subprotocols `norikv.viz.v1, bearer.T`. The daemon selects `norikv.viz.v1`. If it refuses the
 opening request, it answers over HTTP with an `Error` of `/api/openapi.json`."""

@@ -23,8 +23,10 @@ _DESCRIPTION = """\
 Events and state of a running NoriKV cluster. `/api/asyncapi.json` describes the WebSocket at `/ws/events`.
 
 Every endpoint also answers HEAD and OPTIONS. The answer to other methods is 405, and to other paths 404, both with an
-`Error`. Unknown parameters are ignored. Repeated lists are joined; of other parameters, the last value is used. The
-answer to a request whose Origin or Host is not allowed is 403. Later versions may add properties to objects."""
+`Error`. A path with parameters answers 400 to an unknown one that is near one of them or that another path takes, and
+to a list with `;`. Other unknown parameters are ignored. A boolean without a value is true. Repeated lists are joined;
+of other parameters, the last value is used. The answer to a request whose Origin or Host is not allowed is 403. Later
+versions may add properties to objects."""
 
 
 class _ErrorResponse(NamedTuple):
@@ -33,7 +35,7 @@ class _ErrorResponse(NamedTuple):
 
 
 _ERRORS = {
-    400: _ErrorResponse("BadRequest", "A parameter is invalid; the message names it and describes valid values."),
+    400: _ErrorResponse("BadRequest", "A parameter or its name is invalid; the message says what is valid."),
     401: _ErrorResponse("Unauthorized", "The token is missing or invalid."),
     403: _ErrorResponse(
         "Forbidden", "The Origin or the Host is not allowed; or the code is UNAUTHENTICATED, as for 401."

@@ -1,7 +1,7 @@
 """Parse and check the messages of clients.
 
 A message is JSON text or MessagePack binary, whatever the encoding of the client's stream. Both are checked against one
-schema. Unknown keys are only reported, so that newer clients work with older daemons.
+schema. ``mistaken_names`` decides which unknown keys are refused. The others are only reported.
 """
 
 import math
@@ -14,6 +14,7 @@ import msgpack
 import msgspec
 
 from vizd.events.selection import ID_EXCLUSION, MAX_ID
+from vizd.stream.mistaken_names import describe_mistake
 from vizd.util.time_units import unix_time_ms
 
 __all__ = [
@@ -118,7 +119,7 @@ def parse_message(
 ) -> ClientMessage:
     """Parse a message: MessagePack if ``is_binary``, else JSON in UTF-8.
 
-    :param on_unknown_keys: is called with the type and these keys if the message has any, even if it is invalid.
+    :param on_unknown_keys: is called with the type and these keys if the message has any that are ignored.
     :raises InvalidMessage: it is invalid.
     """
     fields = _decode(payload, is_binary)
@@ -138,6 +139,8 @@ def parse_message(
     # A binary key of MessagePack is not ignored: it makes the message invalid.
     unknown_keys = [key for key in fields if isinstance(key, str) and key not in known_keys]
     if unknown_keys:
+        # A key with null is the same as none.
+        _check_keys(message_type, [key for key in unknown_keys if fields[key] is not None])
         on_unknown_keys(message_type, unknown_keys)
 
     try:
@@ -150,6 +153,17 @@ def parse_message(
     if isinstance(message, HistoryMessage):
         return _checked_history(message)
     return message
+
+
+def _check_keys(message_type: str, unknown_keys: list[str]) -> None:
+    """Refuse a message that selects events if one of its unknown keys is meant to change the selection."""
+    if message_type not in ("filter", "history"):
+        return
+    mistake = describe_mistake(unknown_keys, KEYS_BY_TYPE[message_type])
+    if mistake:
+        has_own_filter = message_type == "history" and not {"types", "nodes", "shards"}.isdisjoint(unknown_keys)
+        remark = "; to filter a history, first send a filter message" if has_own_filter else ""
+        raise InvalidMessage("invalid", f"{message_type}: {mistake}{remark}")
 
 
 def _decode(payload: bytes, is_binary: bool) -> Any:

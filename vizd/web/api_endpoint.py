@@ -22,7 +22,7 @@ from vizd.web.admission import Refused
 from vizd.web.base_endpoint import Endpoint
 from vizd.web.http_channel import HttpConnection
 from vizd.web.log_text import logged_names
-from vizd.web.query import Query, flags_without_value, lists_with_semicolon
+from vizd.web.query import Query
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
 
@@ -56,12 +56,16 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
 
     def query(self, request: Request) -> Query:
         """Return the declared parameters of a request."""
-        return Query(request.args or {}, self.operation.parameters)
+        return Query(request.args or {}, self.operation.parameters, request.uri)
 
     def before_get(self, request: Request) -> None:
-        """Log the parts of the query that are ignored, because the answer does not show that."""
-        for name in logged_names(self.query(request).unknown_names):
-            known_names = self.operation.query_names
+        """Refuse a query with a mistake. Log the parts that are ignored, because the answer does not show that."""
+        query = self.query(request)
+        known_names = self.operation.query_names
+        # No query can change the answer of a path without parameters.
+        if known_names:
+            query.check_names(known_names)
+        for name in logged_names(query.unknown_names):
             _logger.warn(
                 "{path} ignores the parameter {name!r} of {client}: {hint}",
                 path=self.operation.path,
@@ -69,12 +73,6 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
                 client=self.client_of(request).address,
                 hint=name_hint(name, known_names) if known_names else "it has no parameters",
             )
-        for name in flags_without_value(request.uri, self.operation.parameters):
-            text = "{path} takes the parameter {name!r} of {client} as false, because it has no value: use {name}=true"
-            _logger.warn(text, path=self.operation.path, name=name, client=self.client_of(request).address)
-        for name in lists_with_semicolon(request.uri, self.operation.parameters):
-            text = "{path} ignores what {client} has sent after ';' in {name!r}: separate items with a comma"
-            _logger.warn(text, path=self.operation.path, name=name, client=self.client_of(request).address)
 
 
 class PacedEndpoint(ApiEndpoint[_Parts]):

@@ -5,6 +5,7 @@ An ``Endpoint`` checks each request with the rules of ``admission`` before it an
 
 import json
 import re
+from http import HTTPStatus
 from typing import Any, ClassVar
 
 from twisted.logger import Logger, LogLevel
@@ -44,7 +45,8 @@ def internal_error() -> Refused:
 
 def send_json(request: Request, status: int, value: Any) -> bytes:
     """Set status and headers of a JSON answer, and return its body."""
-    request.setResponseCode(status)
+    # Twisted lacks the names of newer statuses, such as 429.
+    request.setResponseCode(status, HTTPStatus(status).phrase.encode())
     return send_body(request, b"application/json", json.dumps(value, ensure_ascii=False).encode())
 
 

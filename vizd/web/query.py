@@ -2,7 +2,7 @@
 
 An endpoint lists its parameters in its ``Operation``, and reads a value as ``query[PARAMETER]``.
 
-Unknown parameters are ignored, like unknown keys of messages, so that a newer client works with an older daemon.
+``vizd.stream.mistaken_names`` decides which unknown parameters are refused. The others are ignored.
 """
 
 import re
@@ -13,6 +13,7 @@ from vizd.events.selection import TYPES_ITEMS, parse_id, split_list
 from vizd.schema.openapi import Parameter
 from vizd.schema.schema import BOOLEAN, MAX_U64, NUMBER, U32, array, integer, string_enum
 from vizd.stream.filter import Filter
+from vizd.stream.mistaken_names import describe_mistake
 from vizd.util.time_units import parse_unix_time, unix_time_ms
 
 __all__ = [
@@ -26,10 +27,8 @@ __all__ = [
     "Query",
     "choice",
     "flag",
-    "flags_without_value",
     "instant",
     "invalid_value",
-    "lists_with_semicolon",
     "number",
 ]
 
@@ -41,6 +40,10 @@ _SYNONYMS = {"from_ms": "from", "to_ms": "to"}
 """The names that these parameters have in the messages of the WebSocket."""
 _LIST_ITEM = re.compile(r"(?P<name>\w+)\[[0-9]*\]")
 """How axios, jQuery and qs name an item of an array: ``types[]`` or ``types[0]``."""
+_INDEX_START = re.compile(r"\[|%5[Bb]")
+"""Where the index of such an item starts, before the query is decoded."""
+_ASKS_FOR_JSON = {"format": {b"json"}, "json": {b"", b"true", b"1"}}
+"""Tools add these to any URL. They are ignored where they are unknown, although other paths take these names."""
 
 
 class InvalidParameter(ValueError):
@@ -100,66 +103,17 @@ def instant(name: str, remark: str = "") -> Parameter[int | None]:
 
 
 def flag(name: str, description: str) -> Parameter[bool]:
-    """Declare a boolean; false if it is not given."""
+    """Declare a boolean; false if it is not given, and true if it has no value."""
 
     def parse(text: str | None) -> bool:
-        text = (text or "false").lower()
+        if text is None:
+            return False
+        text = text.lower() or "true"
         if text not in ("true", "false", "1", "0"):
             raise invalid_value(name, text, "true or false")
         return text in ("true", "1")
 
     return Parameter(name, BOOLEAN | {"default": False}, description, parse)
-
-
-def flags_without_value(target: bytes, declared: Sequence[Parameter[Any]]) -> list[str]:
-    """Return the booleans that a request names only without a value, as in ``?json`` or ``?json=``.
-
-    :param target: the path with the query. The arguments that Twisted parses lack a name without ``=``.
-    """
-    without_value = set()
-    with_value = set()
-    for item in re.split("[&;]", _query_text(target)):
-        name, _, value = item.partition("=")
-        if value:
-            with_value.add(name)
-        else:
-            without_value.add(name)
-    never_with_value = without_value - with_value
-    flag_names = {parameter.name for parameter in declared if parameter.schema.get("type") == "boolean"}
-    return sorted(flag_names & never_with_value)
-
-
-def lists_with_semicolon(target: bytes, declared: Sequence[Parameter[Any]]) -> list[str]:
-    """Return the lists that lose items because a semicolon ends them, as in ``?types=wal;swim``.
-
-    :param target: the path with the query.
-    """
-    if b";" not in target:
-        return []
-    declared_names = {parameter.name for parameter in declared}
-    cut_names = set()
-    for part in _query_text(target).split("&"):
-        current_name = ""
-        for item in part.split(";"):
-            name, equals_sign, _ = item.partition("=")
-            if equals_sign or name in declared_names:
-                # In ``types=wal;nodes=1``, the semicolon is meant to start a parameter.
-                current_name = name
-            elif item:
-                cut_names.add(current_name)
-    list_names = {parameter.name for parameter in declared if parameter.is_list}
-    return sorted(list_names.intersection(map(_without_index, cut_names)))
-
-
-def _without_index(raw_name: str) -> str:
-    """Return ``types`` for ``types[]``, ``types[0]`` and ``types%5B%5D``."""
-    name, *_ = re.split(r"\[|%5[Bb]", raw_name, maxsplit=1)
-    return name
-
-
-def _query_text(target: bytes) -> str:
-    _, _, text = target.decode("latin-1").partition("?")
-    return text
 
 
 def choice(name: str, values: Sequence[str], description: str) -> Parameter[str | None]:
@@ -207,27 +161,72 @@ class Query:
 
     Reading an invalid one raises ``InvalidParameter``, and reading one that the endpoint has not declared ``KeyError``.
 
-    :ivar unknown_names: those of the parameters that are ignored.
+    :ivar names: the names of all its parameters, known or not.
+    :ivar unknown_names: those of the ignored parameters that have a ``=``, for the log.
     """
 
-    def __init__(self, arguments: Mapping[bytes, list[bytes]], declared: Sequence[Parameter[Any]]) -> None:
+    def __init__(
+        self, arguments: Mapping[bytes, list[bytes]], declared: Sequence[Parameter[Any]], target: bytes = b""
+    ) -> None:
+        """
+        :param arguments: as Twisted has parsed them. It splits at ``&`` and ``;``, and drops each item without ``=``.
+        :param target: the path with the query, which still has these items.
+        """
         self._values: dict[str, list[bytes]] = {parameter.name: [] for parameter in declared}
+        self._list_names = {parameter.name for parameter in declared if parameter.is_list}
+        self._unknown: dict[str, list[bytes]] = {}
+        self._cut_list: str | None = None
+        self.names: set[str] = set()
         self.unknown_names: list[str] = []
-        list_names = {parameter.name for parameter in declared if parameter.is_list}
         for raw_name, values in arguments.items():
-            name = raw_name.decode("utf-8", "replace")
-            item = _LIST_ITEM.fullmatch(name)
-            if item and item["name"] in list_names:
-                self._values[item["name"]] += values
-            elif name in self._values:
-                self._values[name] += values
-            elif _SYNONYMS.get(name) in self._values:
-                # The last value is used, so the plain name wins if a request has both.
-                self._values[_SYNONYMS[name]][:0] = values
-            else:
-                # A name without a value may be a token. One in Base64 can end with "==".
-                has_value = any(value.strip(b"=") for value in values)
-                self.unknown_names.append(name if has_value else "...")
+            self._add_argument(raw_name.decode("utf-8", "replace"), values)
+        flag_names = {parameter.name for parameter in declared if parameter.schema.get("type") == "boolean"}
+        for part in target.decode("latin-1").partition("?")[2].split("&"):
+            self._add_bare_items(part, flag_names)
+
+    def _add_argument(self, name: str, values: list[bytes]) -> None:
+        self.names.add(name)
+        item = _LIST_ITEM.fullmatch(name)
+        if item and item["name"] in self._list_names:
+            self._values[item["name"]] += values
+        elif name in self._values:
+            self._values[name] += values
+        elif _SYNONYMS.get(name) in self._values:
+            # The last value is used, so the plain name wins if a request has both.
+            self._values[_SYNONYMS[name]][:0] = values
+        else:
+            self._unknown[item["name"] if item else name] = values
+            # A name without a value may be a token. One in Base64 can end with "==".
+            has_value = any(value.strip(b"=") for value in values)
+            self.unknown_names.append(name if has_value else "...")
+
+    def _add_bare_items(self, part: str, flag_names: set[str]) -> None:
+        """Add the items without ``=`` of the text between two ``&``."""
+        previous_name = ""
+        for item in filter(None, part.split(";")):
+            name, equals_sign, _ = item.partition("=")
+            if equals_sign:
+                # In ``types=wal;nodes=1``, the semicolon is meant to start a parameter.
+                previous_name = _INDEX_START.split(name, maxsplit=1)[0]
+                continue
+            self.names.add(name)
+            if name in flag_names:
+                self._values[name] = self._values[name] or [b""]
+            elif previous_name in self._list_names:
+                self._cut_list = previous_name
+            elif _SYNONYMS.get(name, name) not in self._values:
+                self._unknown.setdefault(name, [b""])
+
+    def check_names(self, known_names: Sequence[str]) -> None:
+        """:raises InvalidParameter: a part of the query would be ignored, although it is meant to change the answer."""
+        if self._cut_list:
+            raise InvalidParameter(f"{self._cut_list}: a semicolon ends the list: separate its items with commas")
+        suspects = [
+            name for name, values in self._unknown.items() if values[-1].lower() not in _ASKS_FOR_JSON.get(name, ())
+        ]
+        mistake = describe_mistake(suspects, known_names)
+        if mistake:
+            raise InvalidParameter(mistake)
 
     @property
     def key(self) -> tuple[tuple[bytes, ...], ...]:

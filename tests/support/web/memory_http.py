@@ -52,6 +52,7 @@ class Answer:
         """``rest`` is the data after the answer. ``is_whole`` is false if the body ends too early."""
         head, _, rest = raw.partition(b"\r\n\r\n")
         status, *lines = head.decode("latin-1").split("\r\n")
+        self.status_line = status
         self.status = int(status.split()[1])
         self.headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines)}
         self.is_whole = True

@@ -773,19 +773,17 @@ class UnknownKeyTests(SynchronousTestCase):
             self.client.dashboard.on_message(msgpack.packb(message), is_binary=True)
         return [text for level, text in lines if level is LogLevel.warn]
 
-    def test_a_filter_with_a_wrong_key_applies_without_it_and_is_logged(self) -> None:
-        self.assertEqual(
-            self.warnings_for({"type": "filter", "node": [1]}),
-            ["the message filter ignores the key 'node' of test: the nearest known one is nodes"],
-        )
-        self.assertEqual((self.client.heard(), self.client.dashboard.stats_fields()["filter"]), ([], {}))
+    def test_a_filter_with_a_mistaken_key_is_refused_and_the_old_one_stays(self) -> None:
+        self.client.dashboard.on_message(b'{"type":"filter","node":[1]}', is_binary=False)
+        [error] = self.client.heard()
+        self.assertEqual((error["code"], error["message"]), ("invalid", "filter: 'node' is unknown here: use nodes"))
+        self.assertEqual(self.client.dashboard.stats_fields()["filter"], {"types": ["Swim"]})
 
     def test_each_type_of_message_gets_a_hint(self) -> None:
         for message, hint in (
             ({"type": "filter", "level": 1}, "the known ones are nodes, types, shards, state"),
             ({"type": "resume", "catchUp": True}, "the nearest known one is catch_up"),
-            ({"type": "history", "from_ms": 0, "to_ms": 1, "until": 2}, "the nearest known one is to_ms"),
-            ({"type": "history", "from": 0, "to_ms": 1}, "the nearest known one is from_ms"),
+            ({"type": "history", "from_ms": 0, "to_ms": 1, "speedup": 2}, "the nearest known one is speed"),
             ({"type": "history_cancel", "id": 1}, "it has no key but type"),
             ({"type": "pause", "for_ms": 1}, "it has no key but type"),
             ({"type": "ping", "id": 1}, "it has no key but type"),

@@ -96,8 +96,7 @@ class EventsEndpoint(ApiEndpoint[StreamParts]):
         return super().authorization_values(request) or subprotocol_tokens(request)
 
     def get(self, request: Request) -> int:
-        has_only_json = all(name == b"json" for name in request.args or {})
-        options = _read_options(self.query(request), may_send_filter=has_only_json)
+        options = _read_options(self.query(request))
         client = self.client_of(request)
         _check_upgrade(request, client)
         self.parts.clients.check_capacity()
@@ -112,7 +111,7 @@ def subprotocol_tokens(request: Request) -> list[str]:
     return [f"Bearer {name.removeprefix(TOKEN_PREFIX)}" for name in subprotocols if name.startswith(TOKEN_PREFIX)]
 
 
-def _read_options(query: Query, *, may_send_filter: bool) -> ConnectionOptions:
+def _read_options(query: Query) -> ConnectionOptions:
     max_lag_ms = query[_MAX_LAG]
     # 0 has a meaning of its own: no limit.
     if max_lag_ms is None:
@@ -129,7 +128,7 @@ def _read_options(query: Query, *, may_send_filter: bool) -> ConnectionOptions:
         incidents=query[_INCIDENTS],
         paused=query[_PAUSED],
         interval_ms=query[_INTERVAL] or 0,
-        may_send_filter=may_send_filter,
+        may_send_filter=query.names <= {_JSON.name},
     )
 
 
