@@ -1,5 +1,6 @@
 """Tests of ``vizd.config.start_checks``."""
 
+import os
 from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric import rsa
@@ -25,6 +26,14 @@ class StartTests(SynchronousTestCase):
         parent.touch()
         self.assertIn("is no directory", start_problem(config))
 
-    def test_an_unusable_archive_causes_a_warning(self) -> None:
-        [warning] = directory_warnings(Config.read({"incident-dir": f"{__file__}/archive"}, {}))
+    def test_an_archive_below_a_file_is_a_problem_unless_it_is_turned_off(self) -> None:
+        options = {"incident-dir": f"{__file__}/archive"}
+        self.assertRegex(start_problem(Config.read(options, {})), "^--incident-dir: .* is no directory")
+        self.assertIsNone(start_problem(Config.read(options | {"keep-incidents-days": "0"}, {})))
+
+    def test_a_directory_that_this_user_cannot_write_causes_a_warning(self) -> None:
+        config = Config.read({"incident-dir": self.mktemp()}, {})
+        # Root can write to every directory.
+        self.patch(os, "access", lambda *_: False)
+        [warning] = directory_warnings(config)
         self.assertIn("--incident-dir: this user cannot create files", warning)

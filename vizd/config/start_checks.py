@@ -14,10 +14,10 @@ def start_problem(config: Config) -> str | None:
     problem = config.grpc_problem()
     if problem is not None:
         return f"--tls-cert: {problem}"
-    if config.data_dir is not None:
-        existing = _nearest_existing(config.data_dir)
+    for option, path in _written_directories(config):
+        existing = _nearest_existing(path)
         if not existing.is_dir():
-            return f"--data-dir: {config.data_dir} can't be used: {existing} is no directory; use a writable directory"
+            return f"{option}: {path} can't be used: {existing} is no directory; use a writable directory"
     if config.tls_cert or config.redis_cert:
         # It loads gRPC, for which other checks should not wait.
         from vizd.config.credentials import Credentials
@@ -31,12 +31,18 @@ def start_problem(config: Config) -> str | None:
 
 def directory_warnings(config: Config) -> Iterator[str]:
     """Yield a line for each directory that this user can't write. The daemon may run as another one."""
-    for option, path in (("--data-dir", config.data_dir), ("--incident-dir", config.incident_dir)):
-        if path is None:
-            continue
+    for option, path in _written_directories(config):
         existing = _nearest_existing(path)
-        if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):
+        if existing.is_dir() and not os.access(existing, os.W_OK | os.X_OK):
             yield f"{option}: this user cannot create files in {existing}; the daemon has to write {path}"
+
+
+def _written_directories(config: Config) -> Iterator[tuple[str, Path]]:
+    """Yield each directory without which the daemon does not start, after its option."""
+    if config.data_dir is not None:
+        yield "--data-dir", config.data_dir
+    if config.incident_dir is not None and config.keep_incidents_days:
+        yield "--incident-dir", config.incident_dir
 
 
 def _nearest_existing(path: Path) -> Path:
