@@ -1,5 +1,6 @@
 """A simulation and real nodes in one log, on a simulated clock."""
 
+import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -154,7 +155,8 @@ class ForgettingTests(GuardCase):
             for daemon in (used, fresh):
                 daemon.kill(real[2], reporter=real[0])
             self.assertEqual(len(fresh.pages), 1)
-            self.assertEqual(used.pages, fresh.pages)
+            # A page ends with the incident's id, and that with a seq of the log.
+            self.assertEqual(*(re.sub(r"(Incident: \S+)\.\d+", r"\1", str(each.pages)) for each in (used, fresh)))
 
     def test_a_silence_for_its_nodes_ends_with_them_and_only_the_real_death_pages(self) -> None:
         self.daemon.simulate(then_s=0)
