@@ -1,5 +1,6 @@
 """Tests of ``vizd.coalescer``."""
 
+from prometheus_client import Histogram
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -9,6 +10,12 @@ from tests.support.events.decoded import memory_log
 from vizd.eventlog.window import Window
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.inbox import Inbox
+
+
+def samples(histogram: Histogram) -> dict[str, float]:
+    """Return the counts of a histogram by their upper bound, and its other values by their name."""
+    [family] = histogram.collect()
+    return {sample.labels.get("le", sample.name): sample.value for sample in family.samples}
 
 
 class CoalescerTests(SynchronousTestCase):
@@ -133,15 +140,15 @@ class CoalescerTests(SynchronousTestCase):
         self.log.listen(lambda _: self.clock.advance(0.02))
         self.inbox.append_message(received(1))
         self.pass_time()
-        lateness, durations = dict(self.coalescer.lateness.cumulative()), dict(self.coalescer.durations.cumulative())
+        lateness, durations = samples(self.coalescer.lateness), samples(self.coalescer.durations)
         self.assertEqual((lateness["0.001"], lateness["0.25"], lateness["0.5"], lateness["+Inf"]), (5, 5, 6, 6))
         self.assertEqual((durations["0.01"], durations["0.025"], durations["+Inf"]), (5, 6, 6))
-        self.assertAlmostEqual(self.coalescer.durations.sum_s, 0.02)
+        self.assertAlmostEqual(durations["durations_sum"], 0.02)
 
     def test_without_messages_it_ticks_only_for_the_empty_window_of_each_second(self) -> None:
         self.start_sleeping()
         self.assertIn([len(window.marks) for window in self.windows], ([0] * 9, [0] * 10))
-        self.assertLess(dict(self.coalescer.lateness.cumulative())["+Inf"], 10 + 10)
+        self.assertLess(samples(self.coalescer.lateness)["+Inf"], 10 + 10)
         self.assertLess(self.coalescer.late_s, 0)
 
     def test_a_message_wakes_it_and_is_in_a_window_of_usual_length(self) -> None:

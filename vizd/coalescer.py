@@ -11,6 +11,7 @@ from functools import partial
 from math import ceil
 from typing import NamedTuple
 
+from prometheus_client import Histogram
 from twisted.application.service import Service
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.internet.task import LoopingCall
@@ -20,7 +21,6 @@ from vizd.eventlog.open_range import MAX_CLIENT_AHEAD_MS, OpenRange
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.allowance import Allowance, CpuTimes
 from vizd.ingest.inbox import Inbox
-from vizd.util.duration_histogram import DurationHistogram
 
 __all__ = ["Coalescer"]
 
@@ -32,6 +32,8 @@ TICKS_BEFORE_SLEEP = 4
 """Ticks without messages before the loop sleeps. To wake it costs more than a few ticks."""
 ROUNDING_S = 1e-9
 """Rounding errors can make a tick early by this much. It must not count as the end of the previous window."""
+_BUCKETS_S = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
+"""The longest duration in each bucket: from that of a usual tick to one that makes the daemon unhealthy."""
 
 _Messages = Sequence[ReceivedMessage]
 
@@ -178,8 +180,8 @@ class Coalescer(Service):
         # For health checks and metrics.
         self.is_overloaded = False
         self.failures = 0
-        self.lateness = DurationHistogram()
-        self.durations = DurationHistogram()
+        self.lateness = Histogram("lateness", "", buckets=_BUCKETS_S, registry=None)
+        self.durations = Histogram("durations", "", buckets=_BUCKETS_S, registry=None)
         self._last_failure: _FailedTick | None = None
 
     def startService(self) -> None:

@@ -5,11 +5,11 @@ A family has one *series*, a line with a number, for each combination of the val
 
 from collections.abc import Mapping
 
+from prometheus_client import Histogram
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 from prometheus_client.metrics_core import Metric as Family
 
 from vizd.monitoring.metric_definitions import Metric, MetricType
-from vizd.util.duration_histogram import DurationHistogram
 
 __all__ = ["Family", "Series", "histogram_series", "series_by_label", "series_by_labels", "single_series"]
 
@@ -36,8 +36,9 @@ def single_series(metric: Metric, value: float) -> Family:
     return series_by_labels(metric, {(): value})
 
 
-def histogram_series(metric: Metric, histogram: DurationHistogram) -> Family:
-    """Return a histogram that has no labels."""
-    family = HistogramMetricFamily(metric.name, metric.meaning)
-    family.add_metric(labels=(), buckets=list(histogram.cumulative()), sum_value=histogram.sum_s)
-    return family
+def histogram_series(metric: Metric, histogram: Histogram) -> Family:
+    """Return a histogram that has no labels, under the name of ``metric``, and without a ``_created`` series."""
+    [collected] = histogram.collect()
+    buckets = [(sample.labels["le"], sample.value) for sample in collected.samples if "le" in sample.labels]
+    [sum_value] = [sample.value for sample in collected.samples if sample.name.endswith("_sum")]
+    return HistogramMetricFamily(metric.name, metric.meaning, buckets=buckets, sum_value=sum_value)
