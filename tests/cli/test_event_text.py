@@ -37,6 +37,7 @@ class EventTextTests(SynchronousTestCase):
                 event_json("Lsm.DiskProbe", node=3, ms=2, free_bytes=55 << 30, total_bytes=100 << 30),
                 "Lsm | N3 | disk probe, 55 GiB of 100 GiB free, 2 ms",
             ),
+            (event_json("Lsm.DiskProbe", node=3, ms=2), "Lsm | N3 | disk probe, space not known, 2 ms"),
             (event_json("Compaction.Progress", node=3, level=0, pct=62), "Comp | N3 | L0 to L1 62%"),
             (
                 event_json("Compaction.Finish", node=1, level=2, in_bytes=1_200, out_bytes=198),

@@ -145,13 +145,21 @@ def _bytes_text(size: float, units: Sequence[str] = _BYTE_UNITS, factor: int = 1
     return f"{size:.1f} {unit}"
 
 
+def _space_text(free_bytes: int, total_bytes: int) -> str:
+    """Return the space of a disk, in binary units as in findings. A total of 0 stands for an unknown size."""
+    if not total_bytes:
+        return "space not known"
+    free, total = (_bytes_text(size, _BINARY_UNITS, factor=1_024) for size in (free_bytes, total_bytes))
+    return f"{free} of {total} free"
+
+
 _FORMATS: dict[str, Callable[..., str]] = {
     "plain": str,
     "yes_no": lambda value: "yes" if value else "no",
     "ratio": lambda value: f"{value:.2f}",
     "reason": lambda value: str(REASON_TEXTS.get(value, value)),
     "bytes": _bytes_text,
-    "space": lambda size: _bytes_text(size, _BINARY_UNITS, factor=1_024),
+    "space": _space_text,
     "ms": lambda value: f"{value:,} ms",
     "percent": lambda value: f"{value}%",
     "levels": lambda level: f"L{level} to L{level + 1}",

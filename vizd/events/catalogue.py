@@ -202,7 +202,7 @@ _LSM = EventType(
             key="node",
             lifecycle="probe",
             expires_after_ms=60_000,
-            text="disk probe, {free_bytes:space} of {total_bytes:space} free, [{ms:ms}]",
+            text="disk probe, {free_bytes,total_bytes:space}, [{ms:ms}]",
         ),
         _kind(
             "DiskProbePending",

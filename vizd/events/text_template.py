@@ -23,7 +23,7 @@ FORMATS = {
     "reason": "the value in `REASON_TEXTS`",
     "node": "the name of a node. With a second field: the name of that node, if the first is not known",
     "bytes": "`64 MB`",
-    "space": "the space of a disk, in binary units as in findings: `55 GiB`",
+    "space": "the free and the total space of a disk: `55 GiB of 100 GiB free`; `space not known` if the total is 0",
     "ms": "`1,240 ms`",
     "percent": "`62%`",
     "levels": "a level and the next one: `L0 to L1`",
@@ -34,7 +34,7 @@ FORMATS = {
 
 _DEFAULT_FORMATS = {"f32": "ratio", "f64": "ratio", "bool": "yes_no", "reason": "reason"}
 """The format of a field without one, by value type; ``plain`` for all others."""
-_FIELD_COUNTS = {"node": {1, 2}, "change": {2}, "bytes_change": {2}}
+_FIELD_COUNTS = {"node": {1, 2}, "space": {2}, "change": {2}, "bytes_change": {2}}
 """The numbers of fields that a format accepts. All other formats accept one."""
 
 _TEMPLATE = re.compile(r"(?P<text>[^\[\]]+?)((?P<separator>[,:]? )\[(?P<value>[^\[\]]+)\])?")

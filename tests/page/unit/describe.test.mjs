@@ -59,6 +59,8 @@ test("a row has the values that its sentence lacks, with their units", () => {
 test("the space of a disk has the unit of the view of its node", () => {
   const probe = lsm(3, { kind: "DiskProbe", ms: 2, free_bytes: 55 * 2 ** 30, total_bytes: 100 * 2 ** 30 });
   assert.equal(cells(probe).sentence, "disk probe, 55 GiB of 100 GiB free, 2 ms");
+  const unknown = lsm(3, { kind: "DiskProbe", ms: 2, free_bytes: 0, total_bytes: 0 });
+  assert.equal(cells(unknown).sentence, "disk probe, space not known, 2 ms");
 });
 
 test("a row has the node that filters select it by, and names another publisher", () => {

@@ -108,6 +108,7 @@ export function roleText(node, /** @type {Model} */ { shards, at }, clusterHisto
 
 /** `50 of 100 GiB free`, or `390 MiB of 100 GiB free`. */
 function freeSpaceText(freeBytes, sizeBytes) {
+  if (!sizeBytes) return "not known";
   const [free, size] = [freeBytes, sizeBytes].map(formatSpace);
   const [number, unit] = free.split(" ");
   return `${size.endsWith(` ${unit}`) ? number : free} of ${size} free`;

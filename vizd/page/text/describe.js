@@ -69,13 +69,18 @@ const FORMATS = {
   ratio: formatRatio,
   reason: (value) => REASON_TEXTS[value] ?? value,
   bytes: formatBytes,
-  space: formatSpace,
+  space: formatDiskSpace,
   ms: formatMs,
   percent: formatPercent,
   levels: (level) => `L${level}→L${level + 1}`,
   change: (before, after) => `${before}→${after}`,
   bytes_change: formatBytesChange,
 };
+
+/** A probe that can't measure the space reports a total of 0. */
+function formatDiskSpace(freeBytes, totalBytes) {
+  return totalBytes ? `${formatSpace(freeBytes)} of ${formatSpace(totalBytes)} free` : "space not known";
+}
 
 /** `212→198 MB` if both have the same unit. */
 function formatBytesChange(bytesBefore, bytesAfter) {

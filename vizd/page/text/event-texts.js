@@ -34,7 +34,7 @@ export const EVENT_TYPES = {
     "L0AdmissionComplete": { text: ["L0 file in slot ", ["plain", "target_slot"]], subject: "node", isOfEngine: true },
     "GuardAdjustment": { text: ["L", ["plain", "level"], " has ", ["plain", "new_guard_count"], " guards"], subject: "node", isOfEngine: true },
     "WritePressureUpdate": { text: ["pressure ", ["ratio", "ratio"]], subject: "node", isOfEngine: true, isGauge: true },
-    "DiskProbe": { text: ["disk probe, ", ["space", "free_bytes"], " of ", ["space", "total_bytes"], " free"], separator: ", ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, hasNoShard: true },
+    "DiskProbe": { text: ["disk probe, ", ["space", "free_bytes", "total_bytes"]], separator: ", ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, hasNoShard: true },
     "DiskProbePending": { text: ["disk probe waits for"], separator: " ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, hasNoShard: true },
     "DiskProbeFailed": { text: ["disk probe failed: ", ["plain", "error"]], subject: "node", isOfEngine: true, hasNoShard: true },
     "Operations": { text: ["begun: reads ", ["plain", "reads_begun"], ", writes ", ["plain", "writes_begun"]], subject: "node", isOfEngine: true, isGauge: true },
