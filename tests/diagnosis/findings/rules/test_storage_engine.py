@@ -2,6 +2,7 @@
 
 from tests.support.events.decoded import WindowEvent, compaction, fsyncs, window_event
 from tests.support.folds.folded_cluster import START_MS, RuleTests
+from tests.support.folds.scripted_cluster import ScriptedTests
 from tests.support.folds.windows import mark
 
 
@@ -14,6 +15,45 @@ def pressure(ratio: float, node: int = 1, shard: int | None = 7) -> WindowEvent:
     """Return a reading of the write pressure. It is high above 75 %."""
     high = ratio > 0.75
     return window_event("Lsm.WritePressureUpdate", node, owner=shard, node=node, ratio=ratio, high=high, threshold=0.75)
+
+
+class StallAndWritesTests(ScriptedTests):
+    """The engine of shard 7 on node 1 reports stalls, and counts its writes once a second."""
+
+    def stall(self, seconds: float) -> None:
+        for _ in range(round(seconds * 4)):
+            self.cluster.send(self.cluster.event("Lsm.L0Stall", 1, owner=7, node=1, file_count=12, threshold=8))
+            self.cluster.wait(0.2)
+
+    def has_finding(self) -> bool:
+        return "stall-without-compaction" in self.cluster.rules()
+
+    def test_writes_that_go_on_end_a_short_stall(self) -> None:
+        self.stall(0.5)
+        self.cluster.apply(10, 1)
+        self.assertFalse(self.has_finding())
+
+    def test_stalls_between_steady_writes_do_not_add_up(self) -> None:
+        for _ in range(30):
+            self.stall(1)
+            self.cluster.send(self.cluster.applied(1, 7))
+        self.assertFalse(self.has_finding())
+
+    def test_silence_and_other_writes_are_no_recovery(self) -> None:
+        cluster = self.cluster
+        self.stall(1)
+        # These writes may have ended before the stall.
+        cluster.send(cluster.applied(1, 7))
+        cluster.wait(2)
+        cluster.send(cluster.applied(1, 6), cluster.applied(2, 7), cluster.applied(1, 7, age_ms=5_000))
+        cluster.wait(5)
+        self.assertTrue(self.has_finding())
+
+    def test_later_writes_close_the_finding(self) -> None:
+        self.stall(8)
+        self.assertTrue(self.cluster.folds.insight.open_findings())
+        self.cluster.send(self.cluster.applied(1, 7))
+        self.assertEqual(self.cluster.folds.insight.open_findings(), [])
 
 
 class StallWithoutCompactionTests(RuleTests):

@@ -7,12 +7,13 @@ either falls behind, the engine blocks further writes: it *stalls*.
 """
 
 from collections.abc import Container
+from typing import NamedTuple
 
 from vizd.diagnosis.findings.rule import Guidance, NodeRule, Subjects, Wording, after_s
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
-from vizd.diagnosis.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span, is_l0_stall
+from vizd.diagnosis.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span, is_l0_stall, subject_of
 from vizd.diagnosis.verdicts.storage.spans import STALL_LASTS_MS, OpenSpan, SpanChange
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]
@@ -25,6 +26,17 @@ _PRESSURE_LASTS_MS = 60_000
 """A finding about write pressure needs both a stall and a high pressure within this time."""
 _NO_FLUSH = "no flush runs"
 """The reason of a stall that only a flush can end. Such a case is recognized by this text, also after a restart."""
+_COUNTED_MS = 1_100
+"""``Lsm.Operations`` counts the writes of about this time before it, or since the previous such event."""
+_SHORT_STALL_MS = 2_500
+"""A stall that writes have ended within this time has only slowed them down. Seeing that takes up to two counts."""
+
+
+class _Stall(NamedTuple):
+    """When a stall was first reported, by the clock of its node, and whether the engine has counted writes since."""
+
+    ts: int
+    has_count: bool = False
 
 
 class StallWithoutCompaction(NodeRule):
@@ -42,7 +54,7 @@ class StallWithoutCompaction(NodeRule):
         ended="{engine} took no writes",
         rest="<{reason}|>",
         began="{engine} stopped taking writes",
-        over="a flush or compaction began for {engine}",
+        over="a flush or compaction began for {engine}, or writes went on",
         lapsed="the last stall of {engine} was reported",
     )
     advice = Guidance(
@@ -60,16 +72,16 @@ class StallWithoutCompaction(NodeRule):
     )
     closes_when = (
         "The compaction that the engine needs starts; or the flush that it needs is running when it reports its next"
-        f" stall; or no stall is reported for {duration_text(STALL_LASTS_MS)}."
+        " stall; or the engine counts writes that ended after the start of the stall; or no stall is reported"
+        f" for {duration_text(STALL_LASTS_MS)}."
     )
     limitations = (
         "The daemon misses a running compaction that began before the start of its log and reports no progress. A"
         f" compaction counts as not running if nothing was reported about it for {duration_text(_COMPACTION_LASTS_MS)}."
-        " The cause of a stall is not known if level 0 has few files. The finding can open after a short stall,"
-        f" because a report counts for {duration_text(STALL_LASTS_MS)}, and NoriKV reports a stall only when a client"
-        " writes."
+        " The cause of a stall is not known if level 0 has few files. If no later write is counted, the finding can"
+        " open after a short stall, because NoriKV reports a stall only when a client writes."
     )
-    kinds = ("Lsm.L0Stall",)
+    kinds = ("Lsm.L0Stall", "Lsm.Operations")
     inputs = ("Lsm.L0Stall", "Lsm.FlushTriggered", "Lsm.FlushStart", "Lsm.FlushComplete", "Lsm.WritePressureUpdate")
     thresholds = (after_s(5),)
     adds_up = True
@@ -79,6 +91,11 @@ class StallWithoutCompaction(NodeRule):
     def prepare_subjects(self) -> None:
         self._flushed_ms: Subjects[Engine, int] = self.create_subjects("flushed_ms", tuple[Engine, int])
         """When each engine last reported a flush."""
+        self._stalls: Subjects[Engine, _Stall] = self.create_subjects("stalls", tuple[Engine, _Stall])
+        """The stalls for which the condition holds."""
+
+    def is_idle(self, kinds: Container[str]) -> bool:
+        return not self._stalls and "Lsm.L0Stall" not in kinds
 
     def process_span(self, change: SpanChange) -> None:
         span = change.span
@@ -96,6 +113,36 @@ class StallWithoutCompaction(NodeRule):
         return case is not None and case.values.get("reason") == _NO_FLUSH
 
     def process_event(self, event: Event) -> None:
+        if event.kind == "L0Stall":
+            self._process_stall(event)
+        elif event.engine in self._stalls and not (event.restated or event.is_from_replaced_process):
+            self._process_count(event, self._stalls[event.engine])
+
+    def _process_count(self, event: Event, stall: _Stall) -> None:
+        """End the stall of an engine that counts later writes. Silence shows nothing: the clients may be gone."""
+        if event.ts < stall.ts:
+            return
+        # The first count after the start of a stall also has writes that ended before it.
+        are_writes_later = stall.has_count or event.ts - stall.ts > _COUNTED_MS
+        if not (are_writes_later and event.data["writes_ended"]):
+            self._stalls.set_newest(event.engine, stall._replace(has_count=True))
+            return
+        del self._stalls[event.engine]
+        subject = event.engine_subject
+        if event.ts - stall.ts > _SHORT_STALL_MS or self.cases.is_problem(subject):
+            self.cases.end_condition(subject)
+        else:
+            # Otherwise the short stalls of an engine that writes all the time would add up.
+            self.cases.close_case(subject, may_return=False)
+            self.cases.forget_spells(subject)
+
+    def process_second(self) -> None:
+        for engine in list(self._stalls):
+            case = self.cases.get(subject_of(engine))
+            if case is None or case.ceased_ms is not None:
+                del self._stalls[engine]
+
+    def _process_stall(self, event: Event) -> None:
         """Report the condition for a stalled engine, or end it if the flush or compaction that it needs is running."""
         engine = event.engine
         compactions = self.cluster.spans.of_engine(engine, COMPACTION)
@@ -106,6 +153,8 @@ class StallWithoutCompaction(NodeRule):
         if is_worked_on:
             self.cases.end_condition(event.engine_subject)
             return
+        if engine not in self._stalls:
+            self._stalls.set_newest(engine, _Stall(event.ts))
         where = self.cluster.engine_text(event)
         if needs_flush:
             reason = _NO_FLUSH
