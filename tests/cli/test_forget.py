@@ -157,3 +157,25 @@ class SharedLogTests(ForgetCase):
         server.close()
         two.wait_until(lambda: two.get("/ready")[0] == 503)
         self.assertIn("the log stores nothing", self.forget(two, "2", status=1))
+
+
+class DisplacedTests(ForgetCase):
+    def test_the_name_of_a_displaced_node_accepts_the_process_that_has_its_number(self) -> None:
+        thresholds = Path(self.mktemp())
+        thresholds.write_text(json.dumps({"node-displaced": {"after_s": 0}}))
+        daemon = self.start_daemon(f"--insight-config={thresholds.resolve()}")
+
+        def rules() -> set[str]:
+            return {each["rule"] for each in daemon.get("/api/insight")[1]["findings"] if each["open"]}
+
+        real = self.connect(daemon, 3, "db 3")
+        other = Client(f"127.0.0.1:{daemon.grpc_port}", 3, "other")
+        self.addCleanup(other.close, 0)
+        other.start()
+        daemon.wait_until(lambda: "two-processes" in rules())
+        real.close()
+        daemon.wait_until(lambda: "node-displaced" in rules())
+        self.assertIn("is sending", self.forget(daemon, "3", status=1))
+        self.assertIn("db_3 (number 3) is forgotten", self.forget(daemon, "db_3"))
+        self.assertNotIn("node-displaced", rules())
+        self.assertEqual((members(daemon)[3]["name"], members(daemon)[3]["stream"]), ("other", "talking"))

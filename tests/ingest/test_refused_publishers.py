@@ -21,6 +21,10 @@ class RefusedPublishersTests(SynchronousTestCase):
         self.assertEqual([number for number, each in enumerate(marks) if each], [0, 30])
         self.assertEqual(marks[30], [refused(incarnation=30_000)])
 
+    def test_two_names_of_a_number_are_marked_and_no_more(self) -> None:
+        marks = [PublisherMark(PublisherId(1, name, 1), 1, 0, refused=True) for name in "abac"]
+        self.assertEqual([len(self.refusals.select_marks(mark, 0)) for mark in marks], [1, 1, 0, 0])
+
     def test_each_node_has_its_own_limit(self) -> None:
         self.assertEqual([len(self.refusals.select_marks(refused(node), 0)) for node in (1, 2, 1, 2)], [1, 1, 0, 0])
 

@@ -7,6 +7,8 @@ compute their results from the stored windows. So they are out of date during a 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from vizd.diagnosis.findings.rules.node_displaced import NodeDisplaced
+from vizd.diagnosis.verdicts.labels import short_name
 from vizd.eventlog.interfaces import Stall
 from vizd.eventlog.marks import PublisherId
 from vizd.folds import Folds
@@ -82,6 +84,10 @@ class ClusterQueries:
     def _stored_members(self) -> list[ClusterMember]:
         """Return the members as of the newest stored window."""
         cluster = self.folds.cluster
+        displaced = {
+            node: ClusterMember(process, short_name(node, process.name), is_talking=False)
+            for node, process in NodeDisplaced.displaced_processes(self.folds.insight.rules).items()
+        }
         members = []
         for node, status in cluster.statuses.nodes.items():
             heard_ms_ago = None
@@ -96,6 +102,7 @@ class ClusterQueries:
                 label=status.label,
                 is_talking=cluster.members.is_talking(node),
                 heard_ms_ago=heard_ms_ago,
+                displaced=displaced.get(node),
             )
             members.append(member)
         return members

@@ -58,7 +58,9 @@ class ForgetCalls:
 
     async def _forget(self, text: str, context: Any) -> ClusterMember:
         """Forget the member that has ``text`` as its number, name or label, and return it."""
-        member = find_member(await self._list_members(), text)
+        members = await self._list_members()
+        displaced = _find_displaced(members, text)
+        member = displaced or find_member(members, text)
         # Without a known name, there is nothing to compare with the certificate.
         if member.publisher.name:
             self._check_name(context, member.publisher.name)
@@ -70,9 +72,15 @@ class ForgetCalls:
         await self._marks.store(mark)
         # The node may have connected in the meantime, also to another daemon. Then the mark has had no effect.
         remaining_nodes = {remaining.publisher.node for remaining in await self._list_members()}
-        if member.publisher.node in remaining_nodes:
+        if member.publisher.node in remaining_nodes and displaced is None:
             raise _still_sending(member)
         return member
+
+
+def _find_displaced(members: Sequence[ClusterMember], text: str) -> ClusterMember | None:
+    """Return the displaced node that has ``text`` as its name or label. Its number belongs to another process."""
+    displaced = (member.displaced for member in members if member.displaced is not None)
+    return next((node for node in displaced if text in (node.publisher.name, node.label)), None)
 
 
 def _still_sending(member: ClusterMember) -> CallError:

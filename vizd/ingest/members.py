@@ -22,12 +22,14 @@ class ClusterMember:
     :ivar label: its short name in sentences, such as ``node 2``.
     :ivar is_talking: the daemon receives messages from it.
     :ivar heard_ms_ago: the time since the log last recorded it; ``None`` if it has never published.
+    :ivar displaced: the node whose number it has taken, if it was refused while that node still sent data.
     """
 
     publisher: PublisherId
     label: str
     is_talking: bool
     heard_ms_ago: int | None = None
+    displaced: "ClusterMember | None" = None
 
     @property
     def names(self) -> tuple[str, str, str]:

@@ -229,7 +229,7 @@ class RuleTests(SynchronousTestCase):
                     vizctl.commands[name].make_context(name, arguments)
 
     def test_a_second_process_is_said_to_be_able_to_hide_a_death(self) -> None:
-        danger = "or belong to another cluster. The wrong process can take the place of a node, and hide its death."
+        danger = "or belong to another cluster."
         self.assertEqual(
             [self.advice("two-processes", count)[0].text for count in (1, 2)],
             [

@@ -12,7 +12,7 @@ class Traits:
     """The traits of one rule.
 
     :ivar precedence: its problems explain those of rules with a higher number, and so give an incident its name. Only
-        the order matters, and causes come before their effects. 1 to 9: data may be lost. 10 to 18: nodes fail or are
+        the order matters, and causes come before their effects. 1 to 8: data may be lost. 9 to 18: nodes fail or are
         away. 19 to 29: their storage is slow or fails. 30 to 39: leaders change often. 40 to 49: writes fail. Rules
         with the default come last.
     :ivar may_lose_data: its problems may lose writes that were already acknowledged.
@@ -23,6 +23,8 @@ class Traits:
     :ivar absence_kinds: the kinds of ``Absence`` for which its advice fits.
     :ivar is_sign_of_partition: a partition explains its problems, whatever the precedence.
     :ivar explains_absence: its title replaces the verdict about a node that is away.
+    :ivar is_displacement: another process has the number of its node, so the verdict is not about that node. Its
+        problems have the value ``former``, the label of the node.
     :ivar is_outage: its problems are shards that take no writes, or probably none.
     :ivar writes_reason: the ``ShardStatus.writes_reason`` of its problems, if they have only one.
     :ivar explains_shards: a problem of a node can be the reason for problems of its shards that start later.
@@ -46,6 +48,7 @@ class Traits:
     absence_kinds: tuple[str, ...] = ()
     is_sign_of_partition: bool = False
     explains_absence: bool = False
+    is_displacement: bool = False
     is_outage: bool = False
     writes_reason: WritesReason | None = None
     explains_shards: bool = False

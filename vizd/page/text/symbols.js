@@ -18,6 +18,7 @@ export const SYMBOLS = {
   "swim-flapping": "suspect",
   "restart-loop": "dead",
   "two-processes": "suspect",
+  "node-displaced": "dead",
   "node-silent": "nodata",
   "node-missing": "nodata",
   "cluster-silent": "nodata",

@@ -20,6 +20,7 @@ MODULES = (
     "lost_writes",
     "membership",
     "two_processes",
+    "node_displaced",
     "publisher_streams",
     "storage_engine",
     "disk",

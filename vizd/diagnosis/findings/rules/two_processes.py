@@ -31,7 +31,6 @@ class TwoProcesses(Rule):
         action=(
             "Find the second [process that publishes|processes that publish] as {node}."
             " [It may need its own number|They may need their own numbers], or belong to another cluster."
-            " The wrong process can take the place of a node, and hide its death."
         ),
         check="Look for the refused process in the daemon's log output around {since}.",
     )

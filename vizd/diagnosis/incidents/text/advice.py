@@ -63,9 +63,12 @@ def present_advice(
     """
     # Nobody has to start a node that is in a restart loop: its supervisor does.
     looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
-    not_looping = [absence for absence in absences if absence.node not in looping_nodes]
+    # Swim misses a displaced node. The advice for that would name the process that has its number.
+    displacements = [problem for problem in lasting if problem.traits.is_displacement]
+    explained_nodes = looping_nodes | nodes_of(displacements)
+    unexplained = [absence for absence in absences if absence.node not in explained_nodes]
     # A node that has left in order is needed only if shards have no majority without it.
-    missed = [absence for absence in not_looping if absence.kind != LEFT or lost.shard_count]
+    missed = [absence for absence in unexplained if absence.kind != LEFT or lost.shard_count]
     outages = _outage_statuses(cluster, lasting, at_risk)
     actions = [
         *_ending_actions(cluster, outages),
@@ -74,14 +77,16 @@ def present_advice(
         *_progress_checks(cluster, outages),
     ]
 
-    has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
+    has_cause = bool(actions or explained_nodes) or any(problem.harms_writes_of_node for problem in lasting)
     uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
     of_rules = _advice_of_rules(cluster, uncovered)
 
     in_order = [
         *of_rules.against_data_loss,
         *actions,
-        *of_rules.actions,
+        *of_rules.actions[:1],
+        *(_acceptance(cluster, problem) for problem in displacements if problem.values),
+        *of_rules.actions[1:],
         *node_checks(cluster, missed),
         *of_rules.checks,
     ]
@@ -123,6 +128,12 @@ def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvi
             actions.append(Advice(_fill_in(cluster, rule.advice.action, current)))
         advice.checks.append(_rule_check(cluster, rule, of_rule))
     return advice
+
+
+def _acceptance(cluster: Cluster, displacement: Problem) -> Advice:
+    """Return how to accept the process that has taken the number of a node."""
+    text = _fill_in(cluster, "Only if {node} replaces {former} for good, accept that.", [displacement])
+    return Advice(text, shlex.join(["vizctl", "forget", displacement.values["former"]]))
 
 
 def _uncovered_problems(cluster: Cluster, lasting: Sequence[Problem], *, has_cause: bool) -> Iterator[Problem]:

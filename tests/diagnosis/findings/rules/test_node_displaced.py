@@ -1,0 +1,120 @@
+"""Tests of ``vizd.diagnosis.findings.rules.node_displaced``. The process ``other`` tries to publish as node 3."""
+
+from msgspec.structs import replace
+
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from vizd.diagnosis.incidents.incident import Advice
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.events.watchers import FREE_BITS, STAND_IN
+
+OTHER = PublisherId(3, "other", 77)
+
+
+def mark_of(publisher: PublisherId, **fields: object) -> PublisherMark:
+    return replace(PublisherMark(publisher, first_seq=1, last_seq=0), **fields)
+
+
+class NodeDisplacedTests(ScriptedTests):
+    def setUp(self) -> None:
+        self.cluster = ScriptedCluster(names={1: "db-1", 2: "db-2", 3: "db-3"}, leaders=[1])
+
+    def refuse(self, publisher: PublisherId = OTHER) -> None:
+        self.cluster.send(marks=[mark_of(publisher, refused=True)])
+
+    def take_over(self, publisher: PublisherId = OTHER, wait_s: int = 11) -> None:
+        self.cluster.send(marks=[mark_of(publisher, connected=True)])
+        self.cluster.wait(wait_s)
+
+    def displace(self) -> None:
+        self.refuse()
+        self.cluster.wait(2)
+        self.cluster.close(3)
+        self.take_over()
+
+    def is_open(self) -> bool:
+        return any(finding.rule == "node-displaced" for finding in self.cluster.folds.insight.open_findings())
+
+    def test_the_incident_names_the_real_node_and_how_to_accept_the_other(self) -> None:
+        self.displace()
+        self.cluster.report("Confirm", [3], by=[1, 2])
+        self.cluster.wait(600)
+        [incident] = self.cluster.incidents.open_incidents()
+        self.assertEqual(
+            (incident.severity, incident.title),
+            ("critical", "The process of db-3 is gone, and other has taken its number."),
+        )
+        self.assertIn("Check the host and the process of db-3. If other belongs to", incident.advice[0].text)
+        self.assertEqual(
+            incident.advice[1], Advice("Only if other replaces db-3 for good, accept that.", "vizctl forget db-3")
+        )
+
+    def test_several_nodes_are_all_named(self) -> None:
+        others = [PublisherId(2, "another", 78), OTHER]
+        self.cluster.send(marks=[mark_of(each, refused=True) for each in others])
+        self.cluster.close(2, 3)
+        self.cluster.send(marks=[mark_of(each, connected=True) for each in others])
+        self.cluster.wait(11)
+        self.assertIn("are gone. The process of db-2 is gone; the process of db-3 is gone.", self.cluster.said())
+
+    def test_it_outlasts_the_other_process_and_closes_when_the_node_is_back(self) -> None:
+        self.displace()
+        self.cluster.send(self.cluster.event("Swim.Leave", 3, node=3), publisher=OTHER)
+        self.cluster.send(marks=[mark_of(OTHER, connected=False, end="closed")])
+        self.cluster.wait(60)
+        self.assertTrue(self.is_open())
+        self.cluster.start(3)
+        self.assertFalse(self.is_open())
+
+    def test_forgetting_the_node_accepts_the_other_process_for_good(self) -> None:
+        self.displace()
+        self.cluster.forget(3)
+        self.assertFalse(self.is_open())
+        self.assertEqual(self.cluster.statuses.nodes[3].name, "other")
+        self.take_over(PublisherId(3, "other", 78))
+        self.assertFalse(self.is_open())
+
+    def test_it_survives_a_restart_of_the_daemon(self) -> None:
+        self.refuse()
+        self.cluster.restart_daemon(has_log=True)
+        self.take_over()
+        self.assertTrue(self.is_open())
+
+    def test_a_node_that_has_only_lost_the_race_to_reconnect_pages_when_it_ends(self) -> None:
+        self.refuse()
+        self.cluster.restart_daemon(has_log=True)
+        self.take_over(wait_s=3)
+        for _ in range(4):
+            self.refuse(self.cluster.mark(3).publisher)
+            self.cluster.wait(35)
+        self.assertNotIn("node-displaced", self.cluster.rules())
+        self.cluster.wait(25)
+        self.assertTrue(self.is_open())
+
+    def test_a_name_that_first_connects_after_the_end_is_a_replacement(self) -> None:
+        self.refuse()
+        self.cluster.close(3)
+        self.take_over(PublisherId(3, "db-4", 5))
+        self.assertFalse(self.is_open())
+
+    def test_a_replacement_may_be_refused_until_the_silence_of_a_host_is_noticed(self) -> None:
+        for refused_before_s, is_displacement in (2, False), (8, True):
+            self.setUp()
+            self.refuse()
+            self.cluster.wait(refused_before_s)
+            self.cluster.close(3, end="silent")
+            self.take_over()
+            self.assertEqual(self.is_open(), is_displacement)
+
+    def test_a_node_that_leaves_is_replaced(self) -> None:
+        self.refuse()
+        self.cluster.leave(3)
+        self.take_over()
+        self.assertFalse(self.is_open())
+
+    def test_watchers_and_simulations_displace_no_node(self) -> None:
+        for prefix in STAND_IN, int.from_bytes(b"SIMUL") << FREE_BITS:
+            self.setUp()
+            self.refuse(PublisherId(3, "other", prefix | 1))
+            self.cluster.close(3)
+            self.take_over(PublisherId(3, "other", prefix | 1))
+            self.assertFalse(self.is_open())
