@@ -37,7 +37,7 @@ ALLOWED_PACKAGES = {
     "diagnosis/incidents": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "diagnosis.verdicts",
                             "diagnosis.findings"),
     "diagnosis/availability": ("messages", "eventlog.window", "state.codec", "diagnosis.verdicts.status",
-                               "diagnosis.incidents", "util.time_units"),
+                               "diagnosis.verdicts.event", "diagnosis.incidents", "util.time_units"),
     "legacy": ("eventlog.window", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.incidents"),
     "stream": ("events", "messages", "eventlog", "state", "util.bounded", "util.name_hints", "util.time_units"),
     "schema": ("events", "messages", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.engines",

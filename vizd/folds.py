@@ -137,7 +137,7 @@ class Folds:
         self.storage = Storage(self.cluster)
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
-        self.availability = Availability(self.cluster.statuses, self.incidents)
+        self.availability = Availability(self.cluster.time, self.cluster.statuses, self.incidents)
         self.publishers = StoredPublishers()
         self.silences = Silences(lambda: self.cluster.has_forgotten_simulation)
 

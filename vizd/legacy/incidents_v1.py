@@ -16,6 +16,7 @@ from vizd.diagnosis.incidents.incident import Headline, Impact, Incident
 from vizd.diagnosis.incidents.keyframe import IncidentsHeader, StoredIncidents
 from vizd.diagnosis.incidents.spans import join_spans
 from vizd.diagnosis.incidents.tracking.absences import Absences
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, case_key_of, nodes_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -140,7 +141,7 @@ def _history_of(incident: Incident) -> History:
 
 def _add_absences(header: IncidentsHeader, cluster: Cluster) -> None:
     """Start an absence for each node that is not up, and add it to the open incident about this node."""
-    absences = Absences(cluster)
+    absences = Absences(cluster, Downtime(cluster))
     absences.start_from_statuses()
     header.absence_count = absences.count
     header.absences = list(absences.newest.values())

@@ -93,7 +93,9 @@ class Impact(TypedDict):
     no_writes_ms: Annotated[int, "for how long at least one of them took none"]
     may_have_lost_data: Annotated[bool, "whether acknowledged writes may be lost"]
     unknown_shards: Annotated[int, "the number of further shards that were at risk: they probably took no writes"]
-    unknown_ms: Annotated[int, "for how long at least one shard was at risk"]
+    unknown_ms: Annotated[
+        int, "for how long at least one shard was at risk; if `unknown_shards` is 0, without the time of `no_writes_ms`"
+    ]
     has_failed_writes: Annotated[bool, "nodes counted writes that failed or were overdue"]
     may_have_failed_writes: Annotated[
         bool,

@@ -143,7 +143,8 @@ class NameTests(ScriptedTests):
         cluster.write(5, 1, 2, 3)
         impact = cluster.one().impact
         self.assertApproximates(impact.no_writes_ms, 615_000, 1_000)
-        self.assertApproximates(impact.unknown_ms, 17_000, 1_000)
+        # Only the recovery is left, because the stop is dated back over the first 15 s.
+        self.assertApproximates(impact.unknown_ms, 2_000, 1_000)
 
     def test_no_report_implies_that_nothing_happened_to_shards_at_risk(self) -> None:
         cluster = self.cluster

@@ -160,7 +160,7 @@ class DescribeTests(ScriptedTests):
         )
         self.assertRegex(cluster.incidents.summary().also, r"two leaders: nodes 2 and 3\. Writes may be lost\.$")
 
-    def test_each_duration_is_that_of_its_own_problem(self) -> None:
+    def test_the_durations_of_the_summary_are_those_of_the_whole_incident(self) -> None:
         cluster = self.cluster
         cluster.report("Suspect", [1], [2])
         cluster.wait(3)
@@ -168,10 +168,10 @@ class DescribeTests(ScriptedTests):
         cluster.wait(25)
         cluster.kill(1)
         cluster.replace_leader(1, 2)
-        self.assertEqual(cluster.incidents.summary().also, "The problem began 2 s ago.")
+        self.assertEqual(cluster.incidents.summary().also, "The problem began 30 s ago.")
         cluster.wait(12)
         cluster.start(1)
-        self.assertEqual(cluster.incidents.summary().also, "Last incident 0 s ago: node 1 died. It lasted 14 s.")
+        self.assertEqual(cluster.incidents.summary().also, "Last incident 0 s ago: node 1 died. It lasted 42 s.")
         times_ms = [step.at_ms for step in cluster.one().steps]
         self.assertEqual(times_ms, sorted(times_ms))
 

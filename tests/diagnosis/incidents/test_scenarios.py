@@ -16,6 +16,7 @@ from tests.support.sim.incidents import START_MS, Run, run
 from tests.support.sim.stories import STORIES, Story, Subject
 from vizd.diagnosis.incidents.incident import Summary
 from vizd.sim.cluster import SimulatedCluster
+from vizd.util.time_units import duration_text
 
 FindStart = Callable[[Story, Subject], float]
 """Finds in the events of a scenario when its fault started, in seconds."""
@@ -309,7 +310,7 @@ class OtherScenarioTests(SynchronousTestCase):
         causes = {incident.cause for incident in _lively().incidents.between(None, None)}
         self.assertEqual(causes, {"node-suspected", "node-dead"})
 
-    def test_a_death_that_joins_an_older_incident_has_its_own_duration_and_the_steps_are_in_order(self) -> None:
+    def test_a_death_that_joins_an_older_incident_has_its_duration_and_the_steps_are_in_order(self) -> None:
         simulated = _lively()
         has_joined = False
         for incident in simulated.incidents.between(None, None):
@@ -319,15 +320,12 @@ class OtherScenarioTests(SynchronousTestCase):
                 has_joined = True
         self.assertTrue(has_joined, "no death has joined an older incident; choose another seed")
 
-        down_s = 0
-        last_death_s = 0
-        for summary, down_nodes in zip(simulated.summaries, simulated.down_after_s, strict=True):
-            if down_nodes:
-                down_s += 1
-                last_death_s = down_s
-            else:
-                down_s = 0
-            self.check_death(summary, down_nodes, last_death_s)
+        seconds = zip(simulated.summaries, simulated.down_after_s, simulated.incidents_after_s, strict=True)
+        for second, (summary, down_nodes, incidents) in enumerate(seconds, start=1):
+            deaths = [incident for incident in incidents if incident.title.endswith(" died.")]
+            if deaths:
+                end_ms = deaths[0].headline.ended_ms or START_MS + 1_000 * second
+                self.check_death(summary, down_nodes, lasted_s=(end_ms - deaths[0].from_ms) // 1_000)
 
     def check_death(self, summary: Summary, down_nodes: set[int], lasted_s: int) -> None:
         """Check what a summary says about a death that lasts or has just ended, if it names one."""
@@ -336,11 +334,9 @@ class OtherScenarioTests(SynchronousTestCase):
             self.assertEqual(summary.severity, "critical")
             # The node may run again, and not have connected yet.
             self.assertIn(down_nodes, ({int(ongoing[1])}, set()))
-            ages_s = re.findall(r"began (\d+) s ago", summary.also)
-            self.assertApproximates(int(ages_s[0]), lasted_s, 2)
-        ended = re.match(r"Last incident [0-3] s ago: node \d died\. It lasted (\d+) s", summary.also)
-        if ended:
-            self.assertApproximates(int(ended[1]), lasted_s, 2)
+            self.assertIn(f"began {duration_text(1_000 * lasted_s)} ago", summary.also)
+        if re.match(r"Last incident [0-3] s ago: node \d died\. It lasted", summary.also):
+            self.assertIn(f"It lasted {duration_text(1_000 * lasted_s)}.", summary.also)
 
     def test_nodes_that_are_suspected_one_after_another_are_no_partition(self) -> None:
         simulation = Simulation("healthy", 50, tick_ms=250)
@@ -392,7 +388,7 @@ class OtherScenarioTests(SynchronousTestCase):
         smaller = "nodes {} and {}".format(*minority)
         larger = "nodes {}, {} and {}".format(*majority)
         self.assertEqual(during.title, f"The cluster is partitioned: {smaller} can't reach {larger}.")
-        self.assertEqual((during.also, during.nodes), ("The problem began 3 s ago.", {"total": 5, "up": 5}))
+        self.assertEqual((during.also, during.nodes), ("The problem began 4 s ago.", {"total": 5, "up": 5}))
         self.assertEqual({summary.severity for summary in simulated.summaries[6:19]}, {"warning"})
         incident = simulated.one()
         self.assertEqual(incident.title, f"The cluster was partitioned: {smaller} could not reach {larger}.")

@@ -9,8 +9,9 @@ import msgspec
 
 from vizd.diagnosis.availability.record import Period, Record, State
 from vizd.diagnosis.incidents.fold import Incidents
-from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.incident import Impact, Incident
 from vizd.diagnosis.incidents.spans import exact_spans
+from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.status import UNUSED_REASONS, Statuses
 from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
@@ -40,8 +41,9 @@ class Availability:
     :ivar record: the periods within the time of the log.
     """
 
-    def __init__(self, statuses: Statuses, incidents: Incidents) -> None:
+    def __init__(self, time: LogTime, statuses: Statuses, incidents: Incidents) -> None:
         self.record = Record()
+        self._time = time
         self._statuses = statuses
         self._newest_ms: int | None = None
         self._changed_incidents: list[Incident] = []
@@ -56,8 +58,29 @@ class Availability:
             self.record.add(Period(from_ms, window.end_ms, _state_of(self._statuses)))
         # An incident keeps only some of its outages, and is deleted before the record. So the record gets them now.
         for incident in self._changed_incidents:
+            self._add_downtime(incident.impact)
             backdate_outages(self.record, incident, window.end_ms)
         self._changed_incidents.clear()
+
+    def _add_downtime(self, impact: Impact) -> None:
+        """Record the outages whose start or end buffered events have dated into the last pause of the daemon."""
+        paused_ms = self._time.paused_ms
+        listening_ms = self._time.listening_ms
+        state = _outage_state(impact)
+        for from_ms, to_ms in impact.outages if paused_ms else ():
+            has_begun_in_pause = paused_ms < from_ms < listening_ms
+            has_ended_in_pause = to_ms is not None and paused_ms < to_ms < listening_ms
+            if has_ended_in_pause:
+                self._take_back_outage(listening_ms)
+            if (has_begun_in_pause or has_ended_in_pause) and not impact.is_upper_limit:
+                self.record.add(Period(max(from_ms, paused_ms), min(to_ms or listening_ms, listening_ms), state))
+
+    def _take_back_outage(self, from_ms: int) -> None:
+        """Count the outage with which the record resumes as unknown: the verdicts were still those before the pause."""
+        for period in self.record.between(from_ms, self._time.now_ms):
+            if period.state in ("yes", "unknown"):
+                return
+            self.record.add(period._replace(state="unknown"))
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe with the current content. Windows can be folded while they are read."""
@@ -79,14 +102,18 @@ class Availability:
 def backdate_outages(record: Record, incident: Incident, now_ms: int) -> None:
     """Make a record count each outage of an incident from its start, which can be seconds before the verdict."""
     impact = incident.impact
-    # If shards were at risk, it is not certain that the added seconds had no writes.
-    had_risk = impact.unknown_ms != 0 or impact.at_risk_ms is not None
-    state: State = "risk" if had_risk else "no"
+    state = _outage_state(impact)
     for from_ms, to_ms in exact_spans(impact.outages):
         end_ms = to_ms or incident.to_ms or now_ms
         for period in record.between(from_ms, end_ms):
             if period.state in ("yes", "unknown"):
                 record.add(period._replace(state=state))
+
+
+def _outage_state(impact: Impact) -> State:
+    """Return the state of the time that an incident adds. If shards were at risk, it may have had writes."""
+    had_risk = impact.unknown_ms != 0 or impact.at_risk_ms is not None
+    return "risk" if had_risk else "no"
 
 
 def _state_of(statuses: Statuses) -> State:

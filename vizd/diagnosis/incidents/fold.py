@@ -25,6 +25,7 @@ from vizd.diagnosis.incidents.text.affected import has_new_risks
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
 from vizd.diagnosis.incidents.text.topics import HeldTopics
 from vizd.diagnosis.incidents.tracking.absences import Absences, current_links
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.grouping import Groups
 from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks
 from vizd.diagnosis.incidents.tracking.measurements import Measurements
@@ -62,7 +63,8 @@ class Incidents:
         self._time = cluster.time
 
         # What has happened.
-        self._absences = Absences(cluster)
+        self._downtime = Downtime(cluster)
+        self._absences = Absences(cluster, self._downtime)
         self._groups = Groups(cluster, self._absences, closes_after_ms)
         self._measurements = Measurements(cluster)
         self._observer = Observer(cluster, insight)
@@ -80,6 +82,7 @@ class Incidents:
         cluster = self._cluster
         time = self._time
         self._observer.fold(window)
+        self._downtime.fold()
         if time.is_new_second:
             starts_ms = [record.from_ms for record in self._groups.records.values()]
             self._observer.drop_old(needed_ms=min(starts_ms, default=time.now_ms))
@@ -137,7 +140,9 @@ class Incidents:
         for record in self._groups.records.values():
             record.update_state(now_ms)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
+            self._downtime.date_starts(record)
             count_outages(record, self._cluster.statuses, now_ms)
+            self._downtime.date_ends(record)
 
     def _has_overdue_change(self) -> bool:
         """Return whether the last change has no version yet, and has waited for ``_MAX_WAIT_MS``."""
@@ -214,6 +219,7 @@ class Incidents:
             observed=self._observer.state,
             held=self._descriptions.held,
             dropped_until_ms=self._store.dropped_until_ms,
+            backlog=self._downtime.backlog,
         )
         return keyframe_pieces(StoredIncidents(header, self._store.copy_between(time_range)))
 
@@ -260,6 +266,7 @@ class Incidents:
         self._descriptions.held = header.held
         self._measurements.elections = header.elections
         self._observer.state = header.observed
+        self._downtime.backlog = header.backlog
         self._absences.restore(header.absence_count, header.absences, header.handovers)
         self._groups.restore(header.records)
 

@@ -96,6 +96,7 @@ class Impact:
     :ivar may_have_failed_writes: the same, or a disk had errors, or writes had no outcome. Writes to the shards at risk
         may have worked.
     :ivar is_forecast: it has critical problems, and all of them only foresee harm.
+    :ivar is_upper_limit: an outage may have ended earlier than these times say, while the daemon did not run.
     """
 
     shards: int = 0
@@ -112,6 +113,7 @@ class Impact:
     stops: int = 0
     may_have_failed_writes: bool = False
     is_forecast: bool = False
+    is_upper_limit: bool = False
 
     def __post_init__(self) -> None:
         # The incidents that release 1.1.0 has stored have only ``has_failed_writes``.
@@ -160,6 +162,7 @@ class Headline:
     :ivar past_clause: replaces a held ``clause`` when one of ``cut_nodes`` is back.
     :ivar looping_nodes: the nodes that are in a restart loop, whether or not they run now.
     :ivar critical_problems: those that last, without duplicates; ``None`` if an older daemon has stored the incident.
+    :ivar is_end_unknown: the problems may have ended before ``ended_ms``, while the daemon did not run.
     """
 
     clause: str = ""
@@ -182,6 +185,7 @@ class Headline:
     past_clause: str = ""
     looping_nodes: tuple[int, ...] = ()
     critical_problems: tuple[CriticalProblem, ...] | None = None
+    is_end_unknown: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -275,6 +279,11 @@ class Incident:
     def has_ended_with_simulation(self) -> bool:
         """Whether it was open when the daemon forgot its simulation."""
         return self.rest.endswith(SIMULATION_FORGOTTEN)
+
+    def duration_text(self, ended_ms: int) -> str:
+        """Return how long it lasted until its problems ended, such as "36 s" or "at most 36 s"."""
+        duration = duration_text(ended_ms - self.from_ms)
+        return f"at most {duration}" if self.headline.is_end_unknown else duration
 
     def last_ms(self, margin_ms: int) -> int | None:
         """Return the time at which its incident file ends; ``None`` while it is open.

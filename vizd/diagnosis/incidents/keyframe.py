@@ -16,6 +16,7 @@ from vizd.diagnosis.incidents.history.versions import History
 from vizd.diagnosis.incidents.incident import Incident, Summary
 from vizd.diagnosis.incidents.text.topics import HeldTopics
 from vizd.diagnosis.incidents.tracking.absence import Absence
+from vizd.diagnosis.incidents.tracking.downtime import Backlog
 from vizd.diagnosis.incidents.tracking.handovers import Handover
 from vizd.diagnosis.incidents.tracking.observation import Observed
 from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem
@@ -50,6 +51,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     :ivar observed: the versions of the nodes, and the times without their events.
     :ivar held: the sentences that the summary keeps steady.
     :ivar dropped_until_ms: that of ``IncidentStore``.
+    :ivar backlog: what happened while the daemon did not run.
     """
 
     changes: int
@@ -64,6 +66,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     observed: Observed = msgspec.field(default_factory=Observed)
     held: HeldTopics = msgspec.field(default_factory=HeldTopics)
     dropped_until_ms: int = 0
+    backlog: Backlog = msgspec.field(default_factory=Backlog)
 
 
 class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):

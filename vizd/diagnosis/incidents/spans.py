@@ -7,6 +7,7 @@ __all__ = ["ProblemSpan", "Stopwatch", "earliest", "exact_spans", "join_spans", 
 
 ProblemSpan = tuple[int, int | None]
 """A start and an end, in milliseconds. The end is ``None`` while the span lasts."""
+_EndedSpan = tuple[int, int]
 
 _MAX_SPANS = 100
 """``join_spans`` returns at most this many spans, because each version of an incident stores its outages as spans."""
@@ -60,17 +61,44 @@ def _cover(earlier: ProblemSpan, later: ProblemSpan) -> ProblemSpan:
     return from_ms, max(earlier_to_ms, later_to_ms)
 
 
+def _common_ms(one: Sequence[_EndedSpan], other: Sequence[_EndedSpan]) -> int:
+    """Return the time that is in both of two lists. The spans within a list must not overlap."""
+    return _covered_ms(one) + _covered_ms(other) - _covered_ms([*one, *other])
+
+
+def _covered_ms(spans: Iterable[_EndedSpan]) -> int:
+    """Return the time that is in at least one of some spans."""
+    covered_ms = 0
+    reached_ms = 0
+    for from_ms, to_ms in sorted(spans):
+        covered_ms += max(0, to_ms - max(from_ms, reached_ms))
+        reached_ms = max(reached_ms, to_ms)
+    return covered_ms
+
+
+def _join_ended(spans: Iterable[_EndedSpan]) -> tuple[_EndedSpan, ...]:
+    return tuple((from_ms, to_ms) for from_ms, to_ms in join_spans(spans) if to_ms is not None)
+
+
 class Stopwatch(NamedTuple):
-    """Adds up the time in which at least one of several problems lasts.
+    """Adds up the time in which at least one of several problems lasts. Each instant counts once.
 
     :ivar total_ms: the time that was counted before ``running_since_ms``.
     :ivar running_since_ms: ``None`` while it is paused.
     :ivar paused_ms: when it was last paused.
+    :ivar counted: the spans of which ``total_ms`` is the sum, as far as ``join_spans`` keeps them.
     """
 
-    total_ms: int
-    running_since_ms: int | None
-    paused_ms: int
+    total_ms: int = 0
+    running_since_ms: int | None = None
+    paused_ms: int = 0
+    counted: tuple[_EndedSpan, ...] = ()
+
+    @classmethod
+    def of_spans(cls, spans: Sequence[_EndedSpan]) -> "Stopwatch":
+        """Return a paused stopwatch that has counted some spans. There must be at least one."""
+        paused_ms = max(to_ms for _, to_ms in spans)
+        return cls(_covered_ms(spans), None, paused_ms, _join_ended(spans))
 
     def follow(self, starts_ms: Sequence[int], now_ms: int) -> "Stopwatch":
         """Return the stopwatch running if a problem lasts, and paused if none does.
@@ -83,25 +111,38 @@ class Stopwatch(NamedTuple):
             since_pause_ms = (start_ms for start_ms in starts_ms if start_ms >= self.paused_ms)
             return self._replace(running_since_ms=min(since_pause_ms, default=now_ms))
         if not starts_ms and self.running_since_ms is not None:
-            total_ms = self.total_ms + now_ms - self.running_since_ms
-            return Stopwatch(total_ms, running_since_ms=None, paused_ms=now_ms)
+            return self.until(now_ms)
         return self
 
-    def adding(self, from_ms: int, to_ms: int) -> "Stopwatch":
-        """Return the stopwatch with a past time added, as far as that lies within its last pause."""
-        from_ms = max(from_ms, self.paused_ms)
+    def until(self, end_ms: int) -> "Stopwatch":
+        """Return the stopwatch as if it had been paused at this instant for the last time."""
+        spans = list(self.counted)
         if self.running_since_ms is not None:
-            to_ms = min(to_ms, self.running_since_ms)
-        if to_ms <= from_ms:
-            return self
-        return self._replace(total_ms=self.total_ms + to_ms - from_ms, paused_ms=to_ms)
+            spans.append((self.running_since_ms, end_ms))
+        kept = [(from_ms, min(to_ms, end_ms)) for from_ms, to_ms in spans if from_ms < end_ms]
+        return Stopwatch(self._unlisted_ms + _covered_ms(kept), None, end_ms, _join_ended(kept))
 
     def including(self, other: "Stopwatch") -> "Stopwatch":
-        """Return one stopwatch in place of two. Their times may overlap, so only the larger total counts.
+        """Return one stopwatch in place of two. It runs if one of the two does, since the earlier start."""
+        spans = [*self.counted, *other.counted]
+        # The times that are no longer listed may overlap, so only the longer one counts.
+        total_ms = _covered_ms(spans) + max(self._unlisted_ms, other._unlisted_ms)
+        paused = Stopwatch(total_ms, None, max(self.paused_ms, other.paused_ms), _join_ended(spans))
+        running_since_ms = earliest(self.running_since_ms, other.running_since_ms)
+        if running_since_ms is None:
+            return paused
+        return paused.until(running_since_ms)._replace(running_since_ms=running_since_ms)
 
-        It runs if one of the two does, since the earlier start. Its ``paused_ms`` is that of this stopwatch.
-        """
-        return self._replace(
-            total_ms=max(self.total_ms, other.total_ms),
-            running_since_ms=earliest(self.running_since_ms, other.running_since_ms),
-        )
+    def without(self, other: "Stopwatch") -> "Stopwatch":
+        """Return the stopwatch without the time that another one counts too. Only its total and its start are valid."""
+        if other.running_since_ms is not None:
+            own = self.until(other.running_since_ms)
+        elif self.running_since_ms is not None and self.running_since_ms < other.paused_ms:
+            own = self.until(other.paused_ms)._replace(running_since_ms=other.paused_ms)
+        else:
+            own = self
+        return own._replace(total_ms=own.total_ms - _common_ms(own.counted, other.counted))
+
+    @property
+    def _unlisted_ms(self) -> int:
+        return self.total_ms - _covered_ms(self.counted)

@@ -367,7 +367,7 @@ def _time_line(incident: Incident) -> str:
     if incident.open and since_ms - incident.from_ms > _EARLIER_PROBLEM_MS:
         line = f"It began at {_time_text(since_ms)}, {duration_text(since_ms - incident.from_ms)} into the incident."
     if incident.to_ms is not None:
-        line += f" It lasted {duration_text(incident.to_ms - incident.from_ms)}."
+        line += f" It lasted {incident.duration_text(incident.to_ms)}."
     return line
 
 

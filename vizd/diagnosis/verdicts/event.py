@@ -35,6 +35,7 @@ class LogTime(msgspec.Struct, array_like=True):
     :ivar listening_ms: when the daemon's last pause ended; 0 if it had none. Earlier time is no evidence about nodes.
     :ivar late_ms: how late the daemon reads the messages of most nodes; 0 if it is in time.
     :ivar overload: above 0 while the daemon makes nodes wait, and briefly after it has done so for several seconds.
+    :ivar paused_ms: when the daemon's last pause began; 0 if it had none.
     """
 
     now_ms: int = 0
@@ -45,6 +46,7 @@ class LogTime(msgspec.Struct, array_like=True):
     listening_ms: int = 0
     late_ms: int = 0
     overload: int = 0
+    paused_ms: int = 0
 
     @property
     def is_new_second(self) -> bool:
@@ -54,6 +56,7 @@ class LogTime(msgspec.Struct, array_like=True):
     def advance(self, window: Window) -> None:
         """Move the time on to the next window."""
         if self.now_ms and window.end_ms - self.now_ms > _PAUSE_MS:
+            self.paused_ms = self.now_ms
             self.listening_ms = window.end_ms
         # The clock of a daemon can be set back, but the time of the log never decreases.
         self.now_ms = max(self.now_ms, window.end_ms)

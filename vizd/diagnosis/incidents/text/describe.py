@@ -292,9 +292,12 @@ def _lacks_recovery(cluster: Cluster, record: Record) -> bool:
 def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
     # A lesser problem that has ended later does not make the incident longer.
     worst_problems = [problem for problem in record.problems if problem.rule_class.severity == record.severity]
-    ended_ms = max(problem.to_ms or 0 for problem in (*cause.problems, *worst_problems))
+    last_problem = max((*cause.problems, *worst_problems), key=lambda each: (each.to_ms or 0, each.is_end_unknown))
+    ended_ms = last_problem.to_ms or 0
     impact = impact_of(record, cluster.statuses)
     text = past_text(cluster, record, cause, impact=list(impact_clauses(impact)), ended_ms=ended_ms)
+    if last_problem.is_end_unknown:
+        text = text._replace(rest=[*text.rest, "the exact end is not known, because the daemon did not run for a time"])
     returned = {absence.node for absence in record.absences}
     unopened = " ".join(map(cluster.members.labels.sentence, unopened_clauses(cluster, returned)))
     headline = Headline(
@@ -306,6 +309,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
         away_nodes=(),
         critical_problems=(),
+        is_end_unknown=last_problem.is_end_unknown,
     )
     check = past_advice(cluster, cause.rule, cause.problems, text.absences)
     advice = (Advice(unopened), check) if unopened else (check,)

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from vizd.diagnosis.incidents.incident import Advice, Incident, NodeVersion, Observation, Unseen
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
-from vizd.diagnosis.verdicts.phrases import duration_text, exact_duration_text, joined
+from vizd.diagnosis.verdicts.phrases import exact_duration_text, joined
 
 __all__ = ["iso_time", "report"]
 
@@ -60,8 +60,10 @@ def _facts(incident: Incident, cluster_name: str | None) -> Iterator[str]:
         yield "Ended: not when this report was made"
     elif incident.observation and incident.observation.is_interrupted:
         yield f"Ended: not known; it was still open at {_time(incident.to_ms)} UTC"
+    elif incident.headline.is_end_unknown:
+        yield f"Ended: not known; by {_time(incident.to_ms)} UTC, after {incident.duration_text(incident.to_ms)}"
     else:
-        yield f"Ended: {_time(incident.to_ms)} UTC, after {duration_text(incident.to_ms - incident.from_ms)}"
+        yield f"Ended: {_time(incident.to_ms)} UTC, after {incident.duration_text(incident.to_ms)}"
 
 
 def _sections(incident: Incident) -> dict[str, str]:

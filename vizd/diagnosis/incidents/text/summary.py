@@ -17,11 +17,10 @@ from vizd.diagnosis.incidents.incident import AGE, Incident, Summary
 from vizd.diagnosis.incidents.text.affected import AT_RISK, STOPPED, risk_clause, stake_of
 from vizd.diagnosis.incidents.text.effects import unopened_clauses
 from vizd.diagnosis.incidents.text.topics import Topic
-from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.members import SEEN, VOUCHED
-from vizd.diagnosis.verdicts.phrases import all_of, duration_text, inflected
+from vizd.diagnosis.verdicts.phrases import all_of, inflected
 from vizd.diagnosis.verdicts.status import (
     LEFT,
     TALKING,
@@ -120,7 +119,7 @@ def _about_topics(cluster: Cluster, topics: Sequence[Topic]) -> Summary:
         short=first.title.removesuffix("."),
         nodes=_count_nodes(cluster),
         shards=_count_shards(cluster),
-        since_ms=first.since_ms,
+        since_ms=first.from_ms or first.since_ms,
     )
 
 
@@ -193,11 +192,7 @@ def _last_incident_text(last: Incident) -> str:
     text = f"Last incident {AGE} ago: {headline.clause}."
     # A shorter duration would read as "0 s".
     if headline.lasted_ms >= 1_000:
-        # A title about absences may name one of several. Any other covers the incident, whose duration the lists show.
-        is_of_newer_version = last.cause not in RULES_BY_NAME
-        is_whole = is_of_newer_version or not RULES_BY_NAME[last.cause].traits.is_absence
-        lasted_ms = (headline.ended_ms or 0) - last.from_ms if is_whole else headline.lasted_ms
-        text += f" It lasted {duration_text(lasted_ms)}."
+        text += f" It lasted {last.duration_text(headline.ended_ms or 0)}."
     if headline.is_notable or last.impact.may_have_lost_data:
         text += f" {last.rest}"
     return text

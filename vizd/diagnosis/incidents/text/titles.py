@@ -428,7 +428,8 @@ def _past_absences(
     # "Did not answer" and "sent no data" are incomplete without their duration.
     is_single = len(absences) == 1 and not _has_several_clauses(title.clause)
     needs_duration = is_single and past_kind(longest) in (UNREACHABLE, SILENT) and lasted_ms >= _MIN_DURATION_MS
-    suffix = f" for {duration_text(lasted_ms)}" if needs_duration else ""
+    limit = "at most " if any(problem.is_end_unknown for problem in cause.problems) else ""
+    suffix = f" for {limit}{duration_text(lasted_ms)}" if needs_duration else ""
     about_shards = impact or [_new_leaders_clause(cluster, absences, title, is_past=True)]
     return Text(
         title=title.clause,

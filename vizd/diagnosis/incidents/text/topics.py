@@ -27,6 +27,7 @@ class Topic(msgspec.Struct, array_like=True, frozen=True):
     """Something that is wrong now, as the summary describes it. The fields are those of ``Incident`` and ``Headline``.
 
     :ivar incident: the id of its incident; empty if it has none yet.
+    :ivar from_ms: 0 in a held topic that an older daemon has stored.
     """
 
     incident: str
@@ -40,6 +41,7 @@ class Topic(msgspec.Struct, array_like=True, frozen=True):
     hold_ms: int
     cut_nodes: tuple[int, ...] = ()
     past_clause: str = ""
+    from_ms: int = 0
 
     @classmethod
     def of(cls, incident: Incident) -> "Topic":
@@ -58,6 +60,7 @@ class Topic(msgspec.Struct, array_like=True, frozen=True):
             hold_ms=headline.hold_ms,
             cut_nodes=headline.cut_nodes,
             past_clause=headline.past_clause,
+            from_ms=incident.from_ms,
         )
 
     @property

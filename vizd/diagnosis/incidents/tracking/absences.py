@@ -19,6 +19,7 @@ from vizd.diagnosis.incidents.tracking.absence import (
     Absence,
     Milestone,
 )
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.handovers import Handover, Handovers
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.members import GONE, Members
@@ -59,11 +60,12 @@ class Absences:
     :ivar count: the number of absences so far.
     """
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, downtime: Downtime) -> None:
         self.newest: dict[int, Absence] = {}
         self.handovers = Handovers()
         self.count = 0
         self._cluster = cluster
+        self._downtime = downtime
 
     def of_nodes(self, nodes: Iterable[int]) -> list[Absence]:
         """Return the newest absence of each of these nodes that has one."""
@@ -110,7 +112,9 @@ class Absences:
         for absence in list(self.newest.values()):
             if absence.end_ms(now_ms) < now_ms - _KEPT_MS:
                 del self.newest[absence.node]
-        self.handovers.drop_old(now_ms)
+        # An election in the downtime is old already, and the absence that explains it may be noticed only now.
+        if not self._downtime.backlog.is_catching_up(now_ms):
+            self.handovers.drop_old(now_ms)
 
     def _milestone(self, kind: str, at_ms: int | None = None) -> Milestone:
         """Return a milestone that the current window shows. ``at_ms`` is ``None`` if it happens now."""
@@ -140,8 +144,13 @@ class Absences:
         # A partitioned node still sends data, and an interrupted stream does not show when its node went away.
         if away_ms is None or status.stream == INTERRUPTED:
             away_ms = status.changed_ms
+        missed_ms = self._downtime.missed_ms(status.node)
+        away_ms = missed_ms or away_ms
 
         absence = self._absence_of_process(status.node, kind, away_ms)
+        # The daemon did not see the stream end, so the first step is the report of Swim.
+        if missed_ms is not None and not absence.milestone_by_kind:
+            absence.milestone_by_kind[SUSPECTED] = self._milestone(SUSPECTED, missed_ms)
         absence.kind = kind
         absence.since_ms = min(absence.since_ms, away_ms)
         self._add_milestones(absence, status, kind, away_ms)
@@ -218,7 +227,9 @@ class Absences:
         """Note a handover if a shard has got another leader."""
         former = before.latest_leader
         if former is not None and status.leader is not None and former != status.leader:
-            handover = Handover(status.shard, former, status.leader, self._milestone(ELECTED))
+            election = self._cluster.shards.evidence[status.shard].leadership.election
+            elected_ms = election.at_ms if election and self._downtime.backlog.covers(election.at_ms) else None
+            handover = Handover(status.shard, former, status.leader, self._milestone(ELECTED, elected_ms))
             self.handovers.assign(handover, self.newest)
 
     # Reports of Swim.

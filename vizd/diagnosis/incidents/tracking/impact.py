@@ -18,6 +18,9 @@ from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
 
 __all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of", "impact_sentences"]
 
+_MIN_RISK_MS = 1_000
+"""A shorter time at risk beside a stop would read as "0 s"."""
+
 
 def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
@@ -49,11 +52,11 @@ def _add_earlier_spells(record: Record, problem: Problem) -> None:
     if not problem.earlier:
         return
     record.outages = join_spans([*record.outages, *problem.earlier])
-    for from_ms, to_ms in problem.earlier:
-        if problem.traits.writes_reason is None:
-            record.time_at_risk = record.time_at_risk.adding(from_ms, to_ms)
-        else:
-            record.time_stopped = record.time_stopped.adding(from_ms, to_ms)
+    spells = Stopwatch.of_spans(problem.earlier)
+    if problem.traits.writes_reason is None:
+        record.time_at_risk = record.time_at_risk.including(spells)
+    else:
+        record.time_stopped = record.time_stopped.including(spells)
     problem.earlier = ()
 
 
@@ -88,7 +91,7 @@ def drop_disproved_risks(record: Record, shards: Mapping[int, Shard]) -> bool:
     record.risk_shards -= disproved
     record.drop({problem for problem in record.problems if problem.traits.is_outage and problem.shard in disproved})
     if not record.risk_shards:
-        record.time_at_risk = Stopwatch(total_ms=0, running_since_ms=None, paused_ms=0)
+        record.time_at_risk = Stopwatch()
         record.outages = []
         record.most_stops = 0
     return bool(disproved)
@@ -99,14 +102,17 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
     # A shard can have several problems, and counts once.
     status_by_shard = {status.shard: status for _, status in _lasting_outages(record, statuses)}
     rules = [RULES_BY_NAME[name] for name in record.rules]
+    only_at_risk = record.risk_shards - record.stopped_shards
+    # A stop can be dated back over the time in which the same shards were at risk. That time counts once.
+    time_at_risk = record.time_at_risk if only_at_risk else record.time_at_risk.without(record.time_stopped)
     return Impact(
         shards=len(record.stopped_shards),
         no_writes_ms=record.no_writes_ms,
         may_have_lost_data=any(map(record.may_have_lost_data, record.rules)),
         stopped_ms=record.stopped_ms,
-        unknown_shards=len(record.risk_shards - record.stopped_shards),
-        unknown_ms=record.unknown_ms,
-        at_risk_ms=record.at_risk_ms,
+        unknown_shards=len(only_at_risk),
+        unknown_ms=time_at_risk.total_ms,
+        at_risk_ms=time_at_risk.running_since_ms,
         stopped_now=sum(status.is_stopped for status in status_by_shard.values()),
         at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
         outages=tuple(record.outages),
@@ -114,6 +120,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         may_have_failed_writes=any(rule.traits.fails_writes or rule.traits.fails_some_writes for rule in rules),
         is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
         stops=max(len(record.outages), record.most_stops),
+        is_upper_limit=any(problem.traits.is_outage and problem.is_end_unknown for problem in record.problems),
     )
 
 
@@ -123,18 +130,20 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
     :param format_duration: receives milliseconds.
     """
     in_all = " in all" if impact.stops > 1 else ""
+    # The shards can have stopped for different times.
+    limit = "at most " if impact.is_upper_limit else "[|up to ]"
     if impact.shards:
         stopped_for = format_duration(impact.no_writes_ms) + in_all
-        yield shard_count(f"{{shards}} took no writes for [|up to ]{stopped_for}", impact.shards)
+        yield shard_count(f"{{shards}} took no writes for {limit}{stopped_for}", impact.shards)
 
     at_risk_for = format_duration(impact.unknown_ms) + in_all
     if impact.unknown_shards and impact.may_have_failed_writes:
-        yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{at_risk_for}", impact.unknown_shards)
+        yield shard_count(f"writes to {{shards}} may have failed for {limit}{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_shards:
-        yield shard_count(f"{{shards}} probably took no writes for [|up to ]{at_risk_for}", impact.unknown_shards)
-    elif impact.unknown_ms:
+        yield shard_count(f"{{shards}} probably took no writes for {limit}{at_risk_for}", impact.unknown_shards)
+    elif impact.unknown_ms >= _MIN_RISK_MS:
         # Each shard that was at risk has also stopped, so the first clause has counted it.
-        yield inflected(f"writes had probably also stopped for [|up to ]{at_risk_for}", impact.shards)
+        yield inflected(f"writes had probably also stopped for {limit}{at_risk_for}", impact.shards)
 
     if impact.stops > 1:
         yield f"this happened at least {impact.stops:,} times"

@@ -60,6 +60,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     :ivar resumed_ms: when its condition last began to hold again; 0 if it has held since ``from_ms``.
     :ivar spells: the number of separate times in which its condition has held.
     :ivar earlier: the times in which the condition held before it became a problem, until the impact includes them.
+    :ivar is_end_unknown: it may have ended before ``to_ms``, while the daemon did not run.
     """
 
     rule: str
@@ -80,6 +81,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     resumed_ms: int = 0
     spells: int = 1
     earlier: tuple[tuple[int, int], ...] = ()
+    is_end_unknown: bool = False
 
     @property
     def rule_class(self) -> type[Rule]:

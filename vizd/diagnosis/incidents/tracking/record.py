@@ -13,7 +13,7 @@ import msgspec
 from vizd.diagnosis.findings.case import OVER
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Step
-from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, join_spans
+from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, earliest, join_spans
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, courses_of, worst
 from vizd.diagnosis.incidents.tracking.series import Series
@@ -69,8 +69,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
 
     :ivar stopped_shards: all shards that have taken no writes in it.
     :ivar risk_shards: all shards that have been at risk in it.
-    :ivar no_writes_ms: with ``stopped_ms`` and ``resumed_ms``, the stored form of ``time_stopped``.
-    :ivar unknown_ms: with ``at_risk_ms`` and ``risk_resumed_ms``, the stored form of ``time_at_risk``.
+    :ivar no_writes_ms: with ``stopped_ms``, ``resumed_ms`` and ``stopped_spans``, the stored ``time_stopped``.
+    :ivar unknown_ms: with ``at_risk_ms``, ``risk_resumed_ms`` and ``risk_spans``, the stored ``time_at_risk``.
     :ivar outages: the times in which shards took no writes or were at risk, in order.
     :ivar most_stops: the most stops of one shard. Those of several shards can overlap, and then are one of ``outages``.
     :ivar has_failed_writes: one of its problems has shown that writes have failed.
@@ -123,24 +123,26 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     most_stops: int = 0
     has_failed_writes: bool = False
     dropped_losses: dict[str, bool] = {}
+    stopped_spans: tuple[tuple[int, int], ...] = ()
+    risk_spans: tuple[tuple[int, int], ...] = ()
 
     @property
     def time_stopped(self) -> Stopwatch:
         """The time in which at least one of ``stopped_shards`` took no writes."""
-        return Stopwatch(self.no_writes_ms, self.stopped_ms, self.resumed_ms)
+        return Stopwatch(self.no_writes_ms, self.stopped_ms, self.resumed_ms, self.stopped_spans)
 
     @time_stopped.setter
     def time_stopped(self, stopwatch: Stopwatch) -> None:
-        self.no_writes_ms, self.stopped_ms, self.resumed_ms = stopwatch
+        self.no_writes_ms, self.stopped_ms, self.resumed_ms, self.stopped_spans = stopwatch
 
     @property
     def time_at_risk(self) -> Stopwatch:
         """The time in which at least one of ``risk_shards`` was at risk."""
-        return Stopwatch(self.unknown_ms, self.at_risk_ms, self.risk_resumed_ms)
+        return Stopwatch(self.unknown_ms, self.at_risk_ms, self.risk_resumed_ms, self.risk_spans)
 
     @time_at_risk.setter
     def time_at_risk(self, stopwatch: Stopwatch) -> None:
-        self.unknown_ms, self.at_risk_ms, self.risk_resumed_ms = stopwatch
+        self.unknown_ms, self.at_risk_ms, self.risk_resumed_ms, self.risk_spans = stopwatch
 
     @property
     def needs_version_now(self) -> bool:
@@ -195,6 +197,13 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         """End one of its problems that last. An end before the start of the problem counts as that start."""
         problem.to_ms = max(ended_ms, problem.from_ms)
         self.rules[problem.rule] -= 1
+
+    def end_outages(self, end_ms: int) -> None:
+        """Take back the time without writes, or at risk, that was counted after an instant."""
+        self.time_stopped = self.time_stopped.until(end_ms)
+        self.time_at_risk = self.time_at_risk.until(end_ms)
+        earlier = [(from_ms, to_ms) for from_ms, to_ms in self.outages if from_ms < end_ms]
+        self.outages = [(from_ms, earliest(to_ms, end_ms)) for from_ms, to_ms in earlier]
 
     def reduce_problem(self, problem: Problem, rule: str) -> None:
         """Let a problem that has ended count as one of a lesser rule, because its own claim was disproved."""

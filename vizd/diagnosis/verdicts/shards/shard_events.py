@@ -140,7 +140,9 @@ class ShardEvents:
             self._store.to_judge.add(number)
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
-            self._process_commit(number, shard, node)
+            # A write from the buffer of a node that has only just connected says nothing about the present.
+            is_buffered = node in self._members and at_ms < self._members[node].stream_ms
+            self._process_commit(number, shard, node, at_ms if is_buffered else self._time.now_ms)
         self._members.end_start(node)
         is_doubted = node in self._members and bool(self._members[node].missed_by)
         if self._members.reports or is_doubted:
@@ -158,9 +160,10 @@ class ShardEvents:
                 self._members[node].note_contact()
             self._members.overrule_reports(applied_ms.keys(), before_ms=min(applied_ms.values()) - _TOGETHER_MS)
 
-    def _process_commit(self, number: int, shard: Shard, leader: int) -> None:
-        """Process direct evidence that a write has got through."""
-        shard.leadership.committed_s = self._time.second
+    def _process_commit(self, number: int, shard: Shard, leader: int, at_ms: int) -> None:
+        """Process direct evidence that a write got through at this time."""
+        committed_s = min(at_ms // 1_000, self._time.second)
+        shard.leadership.committed_s = max(committed_s, shard.leadership.committed_s)
         shard.progress.note_write(self._time.now_ms)
         self._client_writes.process_commit(leader)
         status = self._statuses.shards.get(number)
@@ -241,7 +244,7 @@ class ShardEvents:
         if event.kind == "Position":
             has_risen = shard.leadership.add_commit_index(event.node, event.data["commit_index"])
             if has_risen:
-                self._process_commit(number, shard, event.node)
+                self._process_commit(number, shard, event.node, self._time.now_ms)
         elif event.kind in ("Leads", "Follows"):
             self._process_claim(number, shard, event)
 
