@@ -105,12 +105,14 @@ class Guidance:
 
     :ivar action: what to do while the problem lasts.
     :ivar check: where to look for the cause. It is also shown after the end, so it must be true then.
+    :ivar check_without_loss: replaces ``check`` if a recovery has shown that no writes are lost.
     :ivar event_types: types of events, such as ``lsm,compaction``. The incident shows ``check`` with a command that
         lists the events of these types around ``{since}``.
     """
 
     action: str
     check: str
+    check_without_loss: str = ""
     event_types: str = ""
 
 

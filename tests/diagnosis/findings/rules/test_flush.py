@@ -38,6 +38,8 @@ class FlushUnfinishedTests(SynchronousTestCase):
             self.cluster.talk(160)
             incident = self.cluster.one()
             self.assertEqual((incident.open, incident.impact.may_have_lost_data), (False, is_later_flush))
+            about_loss = ("does not restore" in incident.rest, "Read back" in incident.advice[0].text)
+            self.assertEqual(about_loss, (is_later_flush, is_later_flush))
 
     def test_a_long_incident_remembers_the_result_of_a_flush_whose_problem_it_has_dropped(self) -> None:
         self.patch(condense, "_KEPT_MS", 10_000)

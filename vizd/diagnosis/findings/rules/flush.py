@@ -37,6 +37,7 @@ class FlushUnfinished(Rule):
         action="Copy the WAL of {engine} to another disk. Then check the free space and the errors of the disk.",
         check="Read back the keys that were written to {engine} from the last flush that finished before {since} until"
         " {until}. Write the missing ones again.",
+        check_without_loss="Find out why the disk of {engine} was slow around {since}.",
         event_types="lsm",
     )
     opens_when = (

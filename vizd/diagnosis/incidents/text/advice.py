@@ -193,7 +193,8 @@ def _rule_check(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem])
     """Return where to look for the cause of some problems of one rule."""
     labels = cluster.members.labels
     guidance = _usable_guidance(cluster, rule)
-    text = _fill_in(cluster, guidance.check, problems)
+    have_kept_data = guidance.check_without_loss and all(problem.has_kept_data for problem in problems)
+    text = _fill_in(cluster, guidance.check_without_loss if have_kept_data else guidance.check, problems)
     if not guidance.event_types:
         return Advice(text)
     return Advice(text, _history_command(guidance.event_types, problems, labels))

@@ -375,9 +375,10 @@ def past_text(cluster: Cluster, record: Record, cause: Cause, *, impact: Sequenc
     problems = [problem for problem in cause.problems if problem.rule == cause.rule]
     wording = RULES_BY_NAME[cause.rule].wording
     longest = max(problems, key=length_ms)
+    rest = wording.over if all(problem.has_kept_data for problem in problems) else wording.ended_rest
     return Text(
         title=problem_clause(wording.ended, problems, labels),
-        rest=impact or [problem_clause(wording.ended_rest, problems, labels)],
+        rest=impact or [problem_clause(rest, problems, labels)],
         since_ms=longest.from_ms,
         lasted_ms=length_ms(longest),
         is_notable=bool(impact),

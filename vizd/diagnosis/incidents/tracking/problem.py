@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from vizd.diagnosis.findings.case import Case
+from vizd.diagnosis.findings.case import OVER, Case
 from vizd.diagnosis.findings.finding import SEVERITIES, Finding
 from vizd.diagnosis.findings.rule import Rule
 from vizd.diagnosis.findings.rules import RULES
@@ -92,6 +92,11 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     def traits(self) -> Traits:
         """What such a problem means, such as ``is_outage``."""
         return RULES_BY_NAME[self.rule].traits
+
+    @property
+    def has_kept_data(self) -> bool:
+        """Whether it could have lost writes, and its end has shown that it has not."""
+        return self.traits.recovery_keeps_data and self.end == OVER
 
     @property
     def span(self) -> ProblemSpan:
