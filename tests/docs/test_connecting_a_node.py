@@ -1,6 +1,7 @@
 """The examples in ``docs/howto/connecting-a-node.md`` and ``docs/howto/writing-a-publisher.md`` work."""
 
 import re
+import subprocess
 from typing import Any
 
 import grpc
@@ -52,20 +53,22 @@ class ConnectingANode(SynchronousTestCase):
         self.daemon = Daemon()
         self.addCleanup(self.daemon.kill)
 
-    def test_the_answers_to_the_grpcurl_example_are_as_described(self) -> None:
-        [data] = re.findall(r"grpcurl -plaintext -d '(.*?)'", WRITING_A_PUBLISHER, re.DOTALL)
-        requests = [json_format.Parse(line, PublishRequest()) for line in data.splitlines()]
+    def grpcurl_requests(self) -> list[PublishRequest]:
+        """Return the messages of the example, after the shell has expanded them."""
+        [argument] = re.findall(r"grpcurl -plaintext -d ('.*?') \\\n", WRITING_A_PUBLISHER, re.DOTALL)
+        data = subprocess.check_output(["/bin/sh", "-c", f"printf %s {argument}"], text=True)
+        return [json_format.Parse(line, PublishRequest()) for line in data.splitlines()]
 
-        welcome, *acks = self.publish(requests)
+    def test_the_answers_to_the_grpcurl_example_are_as_described(self) -> None:
+        welcome, *acks = self.publish(self.grpcurl_requests())
         self.assertEqual(welcome.WhichOneof("message"), "welcome")
         # A window may end between the Hello and the events, and the end of the stream is answered too.
         self.assertIn(len(acks), (1, 2, 3))
         self.assertEqual([(event.seq, event.field) for event in acks[0].ack.rejected], [(2, "swim.kind")])
         self.assertEqual(acks[-1].ack.stored_through, 2)
 
-        again, last = self.publish(requests)
-        self.assertEqual((again.welcome.stored_through, last.ack.stored_through), (2, 2))
-        self.assertEqual([stored["event"]["type"] for stored in self.history()], ["Swim"])
+        self.publish(self.grpcurl_requests())
+        self.assertEqual([stored["event"]["type"] for stored in self.history()], ["Swim", "Swim"])
 
     def test_the_reference_lists_the_fields_of_a_publisher_in_the_stats(self) -> None:
         publisher = self.daemon.publisher()

@@ -112,10 +112,14 @@ class Incarnations(ServerTests):
         node.stored_through(node.send(3))
         return node
 
-    def test_the_first_hello_without_an_incarnation_is_a_warning(self) -> None:
-        [warning] = self.warnings_for(incarnation=0)
-        self.assertRegex(warning, rf"^one \(node 1\) sends no incarnation\. .*: {self.REMEDY}$")
-        self.assertEqual(self.warnings_for(incarnation=0), [])
+    def test_a_hello_without_an_incarnation_is_refused_and_displaces_no_stream(self) -> None:
+        running = self.connected()
+        node = self.node()
+        node.say_hello(incarnation=0)
+        code, details = node.ended()
+        self.assertEqual(code, StatusCode.INVALID_ARGUMENT)
+        self.assertRegex(details, "^Hello.incarnation is unset or 0.*choose a random 64-bit number at each start")
+        running.stored_through(running.send(1))
 
     def test_a_start_with_the_incarnation_of_an_ended_process_is_one_warning(self) -> None:
         node = self.with_events()

@@ -29,7 +29,9 @@ class Flooded(SimulatedDaemon):
         self.taken: list[Counter[int]] = []
         self._elected: set[int] = set()
         self._nodes = {
-            node: Process(Hello(node=node, node_name=f"db-{node}"), max_buffered_events, self.loop, self.calls)
+            node: Process(
+                Hello(node=node, node_name=f"db-{node}", incarnation=1), max_buffered_events, self.loop, self.calls
+            )
             for node in fsyncs
         }
         self.log.listen(self._count)

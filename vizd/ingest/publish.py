@@ -30,6 +30,11 @@ from vizd.wire.vizd_pb2 import Hello, PublishRequest
 
 __all__ = ["PublishCalls"]
 
+_UNSET_INCARNATION = (
+    "Hello.incarnation is unset or 0, so events would be lost after a restart: choose a random 64-bit number at each"
+    " start of the process, and keep it for all its streams"
+)
+
 _logger = Logger("vizd.publish")
 
 HELLO_TIMEOUT_S = 10.0
@@ -130,16 +135,13 @@ def _check_incarnation(hello: Hello, known: KnownPublisher) -> None:
     if known.has_incarnation_warning or known.publisher.is_of_watcher:
         return
     looks_like_start = hello.next_seq <= 1 and hello.acked_through == 0
-    if looks_like_start and known.received_through > 0:
-        # A process that has lost its connection before its first ack sends the same Hello.
-        problem = (
-            f"connects like a new process, but its incarnation {hello.incarnation:#018x} has sent events before."
-            f" If it has restarted, its new events up to seq {known.received_through} count as duplicates, and are lost"
-        )
-    elif hello.incarnation == 0:
-        problem = "sends no incarnation. After a restart, its first events would count as duplicates, and be lost"
-    else:
+    if not looks_like_start or known.received_through == 0:
         return
+    # It is not refused: a process that has lost its connection before its first ack sends the same Hello.
+    problem = (
+        f"connects like a new process, but its incarnation {hello.incarnation:#018x} has sent events before."
+        f" If it has restarted, its new events up to seq {known.received_through} count as duplicates, and are lost"
+    )
     known.has_incarnation_warning = True
     _logger.warn(
         "{name} (node {node}) {problem}: Hello.incarnation has to be random at each start",
@@ -317,6 +319,8 @@ class PublishCalls:
         request = parse_request(PublishRequest, raw)
         if request.WhichOneof("message") != "hello":
             raise CallError("INVALID_ARGUMENT", rule)
+        if request.hello.incarnation == 0:
+            raise CallError("INVALID_ARGUMENT", _UNSET_INCARNATION)
         return request.hello
 
     async def _read_messages(self, call: PublishCall, stream: Stream) -> None:
