@@ -17,5 +17,5 @@ def report_fsync(shard: int) -> None:
 publisher.start()
 with ThreadPoolExecutor() as threads:
     list(threads.map(report_fsync, range(4)))
-publisher.close(timeout_s=5)  # Without this, the events that are not sent yet would be lost.
+publisher.close(timeout_s=5)
 print(f"{publisher.stats.events.acked} of {publisher.stats.events.emitted} events stored")

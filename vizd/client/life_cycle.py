@@ -26,6 +26,7 @@ from enum import Enum, auto
 from typing import Any, Protocol
 
 from vizd.client.disk_probe import DiskProbe
+from vizd.client.exit_flush import flush_at_exit
 from vizd.client.fork_lock import FORK_LOCK, holds_fork_lock
 from vizd.client.outbox import Outbox
 from vizd.client.sender import Sender
@@ -115,10 +116,11 @@ class LifeCycle:
 
         # These three make up the state.
         self._sending: Future[None] | None = None
-        """The call of ``Sender.run``; ``None`` before ``start``."""
+        """The call of ``_send``; ``None`` before ``start``."""
         self._late_close: Future[bool] | None = None
         """The late call of ``wait_closed``; only in CLOSING_LATE and CLOSED_LATE."""
         self._is_closed = False
+        flush_at_exit(self)
 
     @property
     def _state(self) -> _State:
@@ -168,6 +170,23 @@ class LifeCycle:
         if self._sending is not None and self._thread.runs:
             self._sending.cancel()
 
+    # The calls of ``exit_flush``. The state stays, so that a later ``atexit`` handler can still emit and close.
+
+    def begin_exit_flush(self, timeout_s: float) -> "Future[bool] | None":
+        """Return a flush or a late close that is in progress; ``None``: there is nothing to wait for."""
+        can_flush = self._state is _State.RUNNING and self._has_running_thread
+        if can_flush and not self._outbox.is_empty:
+            return self._thread.submit(self._publisher.wait_flushed(timeout_s))
+        return self._late_close
+
+    def warn_of_abandoned_events(self) -> None:
+        """Log the number of events without an ack, unless ``close`` or ``cancel`` has given them up."""
+        counts = self._outbox.counts()
+        count = counts.waiting + counts.in_flight
+        if count and self._state is not _State.CLOSED:
+            self._warn_if_unsendable()
+            self._warn_once(f"the program ends, and gives up the events that the daemon has not acked: {count:,}")
+
     # The calls on the publisher's thread.
 
     async def wait_flushed(self, timeout_s: float) -> bool:
@@ -193,7 +212,13 @@ class LifeCycle:
 
     def _start_sending(self) -> None:
         self._thread.start()
-        self._sending = self._thread.submit(self._sender.run())
+        self._sending = self._thread.submit(self._send())
+        # Again, because this may be the child of a fork since the publisher was created.
+        flush_at_exit(self)
+
+    async def _send(self) -> None:
+        """Run the sender. The call keeps this object alive for the flush at exit, even if the program drops it."""
+        await self._sender.run()
 
     def _refuse_events(self) -> None:
         self._is_closed = True

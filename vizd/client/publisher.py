@@ -3,14 +3,15 @@
     publisher = Publisher("127.0.0.1:9091", node=1, node_name="node-1")
     publisher.start()
     publisher.emit(VizEvent(ts_ms=..., swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE)))
-    publisher.close(timeout_s=5)  # Without this, the events that are not sent yet would be lost.
+    publisher.close(timeout_s=5)
 
 ``emit`` never waits. Events that the daemon does not accept fast enough are buffered. If the buffer is full, events are
 dropped, the least important ones first, and counted. After a reconnect, the publisher resends all events that the
 daemon has not stored. A daemon that has lost its log also gets the newest transition of each key again.
 
 ``Publisher`` adds the events to an ``Outbox``, which has the ``SendBuffer``. On a ``PublisherThread``, a ``Sender``
-takes them from there. ``LifeCycle`` starts and ends the sending.
+takes them from there. ``LifeCycle`` starts and ends the sending, and ``exit_flush`` flushes if the program ends
+without ``close``.
 """
 
 import logging
@@ -100,8 +101,8 @@ class Publisher:
             idle stream. The stream is silent until it returns. For watchers, and for simulations of nodes that hang.
         :param log: receives lines about connections and about rejected events.
         :param tls_advice: that of a tool, which its publishers share; ``None``: advice in the terms of this class.
-        :raises ValueError: ``target`` is a URL, the name is empty, the number is out of range, or a limit is not
-            positive.
+        :raises ValueError: ``target`` is a URL, the name is empty, the number is out of range, the incarnation is 0,
+            or a limit is not positive.
         """
         if target.startswith(("http://", "https://")):
             raise ValueError(f"{target!r} is a URL: use HOST:PORT, and the parameter credentials for TLS")
@@ -109,6 +110,8 @@ class Publisher:
             raise ValueError("node_name is empty: dashboards show nodes by name")
         if not 0 <= node < 2**32:
             raise ValueError(f"node {node}: an unsigned 32-bit number is needed")
+        if incarnation == 0:
+            raise ValueError("incarnation is 0, which the daemon refuses: leave it out to get a random one")
         identity = Hello(node=node, node_name=node_name, node_version=node_version)
         identity.incarnation = secrets.randbits(64) if incarnation is None else incarnation
         settings = StreamSettings(

@@ -20,6 +20,8 @@ __all__ = ["PublisherThread"]
 LINGER_S = 1.0
 """How long the event loop stays open after ``stop`` has returned. gRPC still reports the ends of cancelled calls to it
 then. On a closed loop, that would raise an error in the queue that all gRPC calls of the process share."""
+_MAX_START_S = 1.0
+"""The longest wait of ``start`` for gRPC, which normally needs a few milliseconds."""
 _MAX_END_S = 10.0
 """The longest wait of ``stop``, and of a fork. A thread needs ``LINGER_S``, and then gRPC ends its own threads."""
 _GRPC_THREAD_NAMES = (b"event_engine", b"lifeguard", b"grpc_")
@@ -103,12 +105,16 @@ class PublisherThread:
             # All event loops of a process share one poller of gRPC. Freeing the last channel would close its socket
             # while they still read it. So this loop counts as a user of the poller until it is closed.
             self._loop.call_soon(grpc.aio.init_grpc_aio)
+            has_poller = threading.Event()
+            self._loop.call_soon(has_poller.set)
             for callback in self._early_callbacks:
                 self._loop.call_soon(callback)
             self._early_callbacks.clear()
             self._thread = threading.Thread(target=self._run, name=self._name, daemon=True)
             self._started_pid = os.getpid()
             self._thread.start()
+        # The poller is a thread too, and Python 3.12 starts none once the program ends. The flush at exit needs it.
+        has_poller.wait(_MAX_START_S)
 
     def stop(self) -> None:
         """Cancel all tasks. Any other thread also waits until they have ended. Further calls have no effect."""

@@ -1,0 +1,56 @@
+"""Tests of ``vizd.client.exit_flush``, with programs that end without ``close``."""
+
+import subprocess
+import sys
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.ports import reserved_port
+from tests.support.processes.child import Child
+from tests.support.processes.daemon import Daemon
+
+PROLOGUE = """
+import gc, os, sys
+from vizd.client import exit_flush
+from vizd.client.publisher import Publisher
+from vizd.wire.vizd_pb2 import VizEvent, WalEvt
+
+exit_flush.EXIT_FLUSH_S = float(sys.argv[2])
+
+def with_events(node, count, is_started=True):
+    publisher = Publisher(sys.argv[1], node, f"db-{node}")
+    if is_started:
+        publisher.start()
+    publisher.emit_all([VizEvent(wal=WalEvt(node=node, segment_gc=WalEvt.SegmentGc()))] * count)
+    return publisher
+"""
+
+
+class ExitFlushTests(SynchronousTestCase):
+    def run_program(self, code: str, port: int, flush_s: float) -> tuple[int, list[str]]:
+        """Return its status, and its lines about events that it gives up."""
+        command = [sys.executable, "-c", PROLOGUE + code, f"127.0.0.1:{port}", str(flush_s)]
+        with Child(command, stderr=subprocess.PIPE, text=True) as program:
+            _, errors = program.communicate()
+        return program.returncode, sorted(line for line in errors.splitlines() if "gives up" in line)
+
+    def test_the_events_are_stored_even_after_an_exception_and_without_a_reference(self) -> None:
+        daemon = Daemon()
+        self.addCleanup(daemon.kill)
+        code = "with_events(1, 100); gc.collect(); kept = with_events(2, 10); raise KeyError"
+        self.assertEqual(self.run_program(code, daemon.grpc_port, flush_s=60), (1, []))
+        self.assertEqual(daemon.get("/api/history")[1]["total_events"], 110)
+
+    def test_only_the_open_publishers_of_this_process_say_what_they_give_up(self) -> None:
+        code = """
+publishers = [with_events(1, 1_000), with_events(2, 2, is_started=False), with_events(3, 0)]
+publishers += [with_events(4, 1), with_events(5, 1)]
+publishers[3].cancel()
+publishers[4].close(0)
+if os.fork() == 0:
+    sys.exit()
+os.wait()
+"""
+        status, lines = self.run_program(code, reserved_port(), flush_s=0.1)
+        text = "the program ends, and gives up the events that the daemon has not acked"
+        self.assertEqual((status, lines), (0, [f"db-1: {text}: 1,000", f"db-2: {text}: 2"]))
