@@ -138,7 +138,6 @@ class Vizd(MultiService):
         self._context = context
         self._supervisor = supervisor or SupervisorNotifier({}, reactor)
         self.is_replaced = False
-        """The daemon has drained, and no other one writes to its log."""
         self._stopped: Deferred[None] | None = None
 
         # Most parts start to listen to the log when they are created, and the log calls them in this order. A part
