@@ -24,13 +24,13 @@ run_to_end(work())
 
 
 class SignalTests(SynchronousTestCase):
-    def start(self, body: str) -> subprocess.Popen[bytes]:
-        """Start a command with this body, in a new directory."""
+    def start(self, body: str, *wrapper: str) -> subprocess.Popen[bytes]:
+        """Start a command with this body, in a new directory. ``wrapper`` is a program that starts it."""
         self.folder = Path(self.mktemp())
         self.folder.mkdir()
         program = PROGRAM.format(body=textwrap.indent(textwrap.dedent(body), "    "))
         process = Child(
-            [sys.executable, "-c", program], cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE
+            [*wrapper, sys.executable, "-c", program], cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE
         )
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
@@ -51,6 +51,30 @@ class SignalTests(SynchronousTestCase):
         """)
         self.assert_terminated(process)
         self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_sighup_cleans_up_also_if_both_the_terminal_and_the_shell_send_it(self) -> None:
+        body = """
+            try:
+                signal.raise_signal(signal.SIGHUP)
+                await asyncio.Event().wait()
+            finally:
+                signal.raise_signal(signal.SIGHUP)
+                await asyncio.sleep(0)
+                print("done")
+        """
+        # The tests themselves may run under ``nohup``.
+        self.addCleanup(signal.signal, signal.SIGHUP, signal.signal(signal.SIGHUP, signal.SIG_DFL))
+        process = self.start(body)
+        self.assertEqual((process.wait(TIMEOUT_S), process.stdout.read(), process.stderr.read()), (129, b"done\n", b""))
+
+    def test_a_command_under_nohup_continues_after_sighup(self) -> None:
+        body = """
+            signal.raise_signal(signal.SIGHUP)
+            await asyncio.to_thread(int)
+            print("done")
+        """
+        process = self.start(body, "nohup")
+        self.assertEqual((process.wait(TIMEOUT_S), process.stdout.read()), (0, b"done\n"))
 
     def test_a_signal_during_a_finalizer_ends_the_command(self) -> None:
         """Python ignores exceptions in finalizers, and each import runs one."""

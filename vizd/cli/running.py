@@ -5,7 +5,7 @@ import os
 import select
 import signal
 import sys
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any, NoReturn, TypeVar, cast
 
 import click
@@ -17,16 +17,16 @@ __all__ = ["INTERRUPTED", "PIPE_CLOSED", "STDOUT_FD", "exit_with_error", "run_to
 
 STDOUT_FD = 1
 
-# The exit statuses that a shell reports for a process that was ended by SIGINT, SIGPIPE or SIGTERM.
-INTERRUPTED = 130
-PIPE_CLOSED = 141
-TERMINATED = 143
+_SIGNAL_STATUS = 128
+"""A shell reports this exit status plus the number of the signal that has ended a process."""
+INTERRUPTED = _SIGNAL_STATUS + signal.SIGINT
+PIPE_CLOSED = _SIGNAL_STATUS + signal.SIGPIPE
 
 READER_CHECK_S = 0.25
 """How often an endless command checks that its output still has a reader, such as ``head``."""
 CANCEL_TIMEOUT_S = 2
-"""After SIGTERM, a command has this long to end by itself. Then the process exits anyway, because a command can't be
-cancelled while it is blocked in a write to a full pipe."""
+"""After SIGTERM or SIGHUP, a command has this long to end by itself. Then the process exits anyway, because a command
+can't be cancelled while it is blocked in a write to a full pipe."""
 
 _Result = TypeVar("_Result")
 
@@ -48,8 +48,9 @@ def run_to_end(work: Coroutine[Any, Any, _Result], *, is_endless: bool = False, 
     """
     if is_endless:
         work = _until_reader_is_gone(work)
+    stop_signals = _StopSignals()
     try:
-        result = asyncio.run(_cancel_on_sigterm(work))
+        result = asyncio.run(stop_signals.run(work))
         sys.stdout.flush()
     except (DaemonError, ValueError) as error:
         exit_with_error(str(error), error_status)
@@ -57,7 +58,7 @@ def run_to_end(work: Coroutine[Any, Any, _Result], *, is_endless: bool = False, 
         status = 0 if is_endless else INTERRUPTED
         sys.exit(status)
     except asyncio.CancelledError:
-        sys.exit(TERMINATED)
+        sys.exit(stop_signals.exit_status)
     except BrokenPipeError:
         _discard_output()
         sys.exit(PIPE_CLOSED)
@@ -100,24 +101,48 @@ def _output_has_reader() -> bool:
     return not any(events & (select.POLLERR | select.POLLHUP) for _, events in poller.poll(timeout_ms))
 
 
-async def _cancel_on_sigterm(work: Coroutine[Any, Any, _Result]) -> _Result:
-    """Run ``work``. SIGTERM cancels it at an ``await``, as Ctrl-C does, so that it deletes its temporary files.
+class _StopSignals:
+    """Makes SIGTERM and SIGHUP cancel a command at an ``await``, as Ctrl-C does, so that it deletes temporary files.
 
     A signal handler that raises an exception would not do: it could interrupt any statement, even one in a finalizer,
     where Python ignores exceptions.
+
+    :ivar exit_status: that for the signal that has arrived.
     """
-    task = _current_task()
-    # This also makes every signal wake the loop, even a Ctrl-C that another thread receives.
-    task.get_loop().add_signal_handler(signal.SIGTERM, task.cancel)
-    # A loop that is blocked in a write can't cancel anything, so a plain signal handler starts a timeout as well.
-    # ``task.cancel`` is still called, because asyncio learns of signals through a socket, whatever their handler is.
-    signal.signal(signal.SIGTERM, _start_cancel_timeout)
-    try:
-        return await work
-    finally:
-        # The work has ended, so stop the timeout. From now on, SIGTERM has nothing to wait for.
-        signal.alarm(0)
-        signal.signal(signal.SIGTERM, _exit_without_waiting)
+
+    def __init__(self) -> None:
+        self.exit_status = _SIGNAL_STATUS + signal.SIGTERM
+        self._numbers = [signal.SIGTERM]
+        # ``nohup`` makes a process ignore SIGHUP, so that it outlives its terminal.
+        if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
+            self._numbers.append(signal.SIGHUP)
+
+    async def run(self, work: Coroutine[Any, Any, _Result]) -> _Result:
+        """Run ``work``, until one of the signals cancels it."""
+        task = _current_task()
+        for number in self._numbers:
+            # This also makes every signal wake the loop, even a Ctrl-C that another thread receives.
+            task.get_loop().add_signal_handler(number, task.cancel)
+        # A loop that is blocked in a write can't cancel anything, so a plain signal handler starts a timeout as well.
+        # ``task.cancel`` is still called, because asyncio learns of signals through a socket, whatever their handler.
+        self._set_handler(self._start_cancel_timeout)
+        try:
+            return await work
+        finally:
+            # The work has ended, so stop the timeout. From now on, a signal has nothing to wait for.
+            signal.alarm(0)
+            self._set_handler(lambda number, _: _exit_without_waiting(_SIGNAL_STATUS + number))
+
+    def _set_handler(self, handler: Callable[[int, object], None] | signal.Handlers) -> None:
+        for number in self._numbers:
+            signal.signal(number, handler)
+
+    def _start_cancel_timeout(self, number: int, _frame: object) -> None:
+        """Exit after ``CANCEL_TIMEOUT_S``, unless the command ends before. A second signal does not extend the time."""
+        self._set_handler(signal.SIG_IGN)
+        self.exit_status = _SIGNAL_STATUS + number
+        signal.signal(signal.SIGALRM, lambda *_: _exit_without_waiting(self.exit_status))
+        signal.alarm(CANCEL_TIMEOUT_S)
 
 
 def _current_task() -> asyncio.Task[Any]:
@@ -125,16 +150,9 @@ def _current_task() -> asyncio.Task[Any]:
     return cast(asyncio.Task[Any], asyncio.current_task())
 
 
-def _start_cancel_timeout(*_: object) -> None:
-    """Exit after ``CANCEL_TIMEOUT_S``, unless the command ends before. A second SIGTERM does not extend the time."""
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    signal.signal(signal.SIGALRM, _exit_without_waiting)
-    signal.alarm(CANCEL_TIMEOUT_S)
-
-
-def _exit_without_waiting(*_: object) -> NoReturn:
+def _exit_without_waiting(status: int) -> NoReturn:
     _discard_output()
-    sys.exit(TERMINATED)
+    sys.exit(status)
 
 
 def _discard_output() -> None:
