@@ -115,6 +115,7 @@ class OneDaemonTests(SilenceCase):
         for arguments, part in (
             (("db-2", "30m"), "'db-2' is not a duration"),
             (("30",), "'30' is not a duration"),
+            (("1M",), "'1M': M can mean a minute or a month"),
             (("8d",), "from 1s to 7d"),
             (("off", "db-2"), "off ends all silences"),
         ):

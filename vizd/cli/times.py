@@ -16,6 +16,7 @@ __all__ = [
     "TIME_OF_DAY",
     "TIME_TYPE",
     "UNITS_MS",
+    "AmbiguousUnit",
     "DaemonClock",
     "Time",
     "parse_duration_ms",
@@ -38,6 +39,10 @@ _OF_DAY_FORM = re.compile(r"(?P<hours>[01]?\d|2[0-3]):(?P<minutes>[0-5]\d)(?::(?
 """Such as ``18:51`` or ``18:51:07.5Z``."""
 _MAX_QUOTE_LENGTH = 60
 """An error message quotes at most this many characters of an invalid time."""
+
+
+class AmbiguousUnit(ValueError):
+    """A duration has the unit ``M``, which is a month in Grafana."""
 
 
 class DaemonClock:
@@ -104,11 +109,14 @@ class _TimeType(click.ParamType):  # type: ignore[type-arg] # Only generic since
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Time:
         text = str(value).strip()
+        quote = repr(text[:_MAX_QUOTE_LENGTH])
         try:
             return _parse_time(text)
+        except AmbiguousUnit as error:
+            self.fail(f"{quote}: {error}", param, ctx)
         except (ValueError, OverflowError):
             forms = "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d, w)"
-            self.fail(f"{text[:_MAX_QUOTE_LENGTH]!r}: use {forms}", param, ctx)
+            self.fail(f"{quote}: use {forms}", param, ctx)
 
 
 TIME_TYPE = _TimeType()
@@ -116,10 +124,16 @@ TIME_TYPE = _TimeType()
 
 
 def parse_duration_ms(text: str) -> int | None:
-    """Return a duration such as ``30min`` or ``1h30m``; ``None`` if the text is none."""
+    """Return a duration such as ``30min`` or ``1h30m``; ``None`` if the text is none.
+
+    :raises AmbiguousUnit: it has the unit ``M``. Other capitals have only one meaning.
+    """
     if not text or _DURATION_PART.sub("", text):
         return None
-    return round(sum(float(number) * UNITS_MS[unit.lower()] for number, unit in _DURATION_PART.findall(text)))
+    parts = _DURATION_PART.findall(text)
+    if any(unit == "M" for _, unit in parts):
+        raise AmbiguousUnit("M can mean a minute or a month: use m for minutes, or d for days")
+    return round(sum(float(number) * UNITS_MS[unit.lower()] for number, unit in parts))
 
 
 def _parse_time(text: str) -> Time:

@@ -19,7 +19,7 @@ from vizd.cli.incident_text import silence_text
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error
-from vizd.cli.times import UNITS_MS, parse_duration_ms
+from vizd.cli.times import UNITS_MS, AmbiguousUnit, parse_duration_ms
 from vizd.client.errors import DaemonError
 from vizd.events.selection import split_list
 from vizd.util.printable import escape_unprintable
@@ -105,7 +105,10 @@ def _parse_duration(text: str) -> int:
     :raises click.UsageError: it has another form, or is too short or too long.
     """
     quote = repr(text[:_MAX_QUOTE_LENGTH])
-    duration_ms = parse_duration_ms(text)
+    try:
+        duration_ms = parse_duration_ms(text)
+    except AmbiguousUnit as error:
+        raise click.UsageError(f"{quote}: {error}") from None
     if duration_ms is None:
         raise click.UsageError(
             f"{quote} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
