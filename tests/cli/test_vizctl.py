@@ -476,7 +476,7 @@ class RareAnswerTests(VizctlCase):
         with redirect_stdout(io.StringIO()) as output, self.assertRaisesRegex(DaemonError, "the end"):
             asyncio.run(tail.print_stream(CommonOptions(daemon.url), Subscription(), FilterOptions((), (), ())))
         self.assertEqual(re.findall("node 1|db-1", output.getvalue()), ["node 1", "db-1", "db-1"])
-        self.assertEqual(daemon.targets.count("/api/coverage"), 3)
+        self.assertEqual(sum(target.startswith("/api/coverage") for target in daemon.targets), 4)
 
     def test_history_with_follow_tries_again_if_the_oldest_window_was_just_deleted(self) -> None:
         stats = [{"oldest_event_ms": ms} for ms in (500, 600)]

@@ -11,7 +11,7 @@ from typing import Any
 from vizd.cli.output import Output
 from vizd.cli.times import Time
 from vizd.client.api import Api
-from vizd.client.timestamps import time_text
+from vizd.client.timestamps import MAX_MS, time_text
 from vizd.events.selection import MAX_ID
 
 __all__ = [
@@ -21,12 +21,15 @@ __all__ = [
     "read_labels",
     "read_node_names",
     "read_state_without_events",
+    "resolve_at",
     "resolve_span",
     "resolve_time",
 ]
 
 _MAX_NAME_LENGTH = 24
 """A node with a longer name is printed with its label, as in the daemon's sentences."""
+_MAX_AHEAD_MS = 60_000
+"""An ``--at`` may be this much after the daemon's time, because it can come from another clock, or be rounded."""
 
 
 async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[str, Any]:
@@ -48,6 +51,23 @@ async def resolve_time(api: Api, time: Time | None) -> int | None:
     """Return the time of an option in milliseconds since the Unix epoch; ``None`` if the option was not given."""
     time_ms, _ = await resolve_span(api, start=time, end=None)
     return time_ms
+
+
+async def resolve_at(api: Api, at: Time | None) -> int | None:
+    """Return ``--at`` in milliseconds since the Unix epoch; ``None`` if it was not given.
+
+    :raises ValueError: it is in the future. The daemon would answer with the present.
+    """
+    if at is None:
+        return None
+    now_ms = await daemon_now_ms(api)
+    at_ms = at.resolve(now_ms)
+    if at_ms > now_ms + _MAX_AHEAD_MS:
+        raise ValueError(
+            f"--at is {time_text(at_ms)}, but nothing is known after {time_text(now_ms)}, the daemon's time or the "
+            "end of the opened file: use an earlier time, or no --at"
+        )
+    return at_ms
 
 
 async def resolve_span(api: Api, start: Time | None, end: Time | None) -> tuple[int | None, int | None]:
@@ -87,14 +107,14 @@ async def load_node_names(output: Output, api: Api) -> None:
         return len(name) > _MAX_NAME_LENGTH or name_counts[name] > 1
 
     nodes_to_label = [node for node, name in names.items() if name and needs_label(name)]
-    if nodes_to_label:
-        labels = distinct_labels(names, await read_labels(api))
-        output.node_labels = {node: labels[node] for node in nodes_to_label}
+    labels = distinct_labels(names, await read_labels(api)) if nodes_to_label else {}
+    output.node_labels = {node: labels[node] for node in nodes_to_label}
 
 
 async def read_node_names(api: Api) -> dict[int, str]:
     """Return the name of each node that has published, by its number."""
-    coverage = await api.coverage()
+    # Each node is listed for any range. For one in the future, the answer lacks its losses and disconnections.
+    coverage = await api.coverage(from_ms=MAX_MS)
     return {node["node"]: node["name"] for node in coverage["nodes"]}
 
 

@@ -6,7 +6,7 @@ import click
 import msgspec
 
 from vizd.cli.incident_text import FollowedIncidents, detail_lines, silence_text, title_line
-from vizd.cli.lookup import daemon_now_ms, resolve_span, resolve_time
+from vizd.cli.lookup import daemon_now_ms, resolve_at, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -71,7 +71,7 @@ async def _print_incidents(
 ) -> None:
     async with options.api() as api:
         from_ms, to_ms = await resolve_span(api, start, end)
-        at_ms = await resolve_time(api, at)
+        at_ms = await resolve_at(api, at)
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
         output.warn_if_incomplete(answer)
         now_ms = await daemon_now_ms(api)

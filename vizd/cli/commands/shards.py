@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from vizd.cli.lookup import read_state_without_events, resolve_time
+from vizd.cli.lookup import read_state_without_events, resolve_at
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -44,7 +44,7 @@ def shards(options: CommonOptions, column: str, at: Time | None) -> None:
 async def _print_shards(options: CommonOptions, column: str, at: Time | None) -> None:
     output = Output(options.is_json)
     async with options.api() as api:
-        at_ms = await resolve_time(api, at)
+        at_ms = await resolve_at(api, at)
         answer = await api.shards(at_ms=at_ms)
         state = await read_state_without_events(api, at_ms)
         incidents = await api.incidents(at_ms=at_ms, only_open=True)

@@ -10,7 +10,7 @@ import click
 
 from vizd.cli.event_text import TYPE_LABELS, NameOf, event_text_with_reporter, subject_text, with_known_nodes
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
-from vizd.cli.lookup import load_node_names, resolve_time
+from vizd.cli.lookup import load_node_names, resolve_at
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -59,7 +59,7 @@ def state(options: CommonOptions, at: Time | None, filter_options: FilterOptions
 async def _print_state(options: CommonOptions, at: Time | None, filter_options: FilterOptions) -> None:
     output = Output(options.is_json)
     async with options.api() as api:
-        at_ms = await resolve_time(api, at)
+        at_ms = await resolve_at(api, at)
         filter_lists = await resolve_filter(output, api, filter_options)
         answer = await api.state(at_ms=at_ms, **filter_lists)
         if not output.is_json:

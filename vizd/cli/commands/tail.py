@@ -6,7 +6,6 @@
 import math
 import sys
 import time
-from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -22,14 +21,15 @@ from vizd.cli.running import run_to_end
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Batch, Disconnected, Error, Event, Gap
+from vizd.client.messages import Batch, Disconnected, Error, Gap
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
 
 __all__ = ["print_stream", "tail"]
 
 NAMES_INTERVAL_S = 5.0
-"""The minimum time between two requests for node names. Until then, a new node is shown by its number."""
+"""Node names that are older are requested again before an event is printed. Until then, a new node is shown by its
+number, and a renamed one by its old name."""
 _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
 """The fields of a gap in ``/api/history``. A gap of the live stream is printed with the same fields."""
 _SKIPPING_REASONS = ("restart", "slow")
@@ -107,15 +107,19 @@ class _StreamPrinter:
         self._api = api
         self._fills_restarts = fills_restarts
         self._names_loaded_at_s = -math.inf
-        """When the names were last requested, by ``time.monotonic``."""
+        """When the last request for the names has ended, by ``time.monotonic``."""
         self._is_stalled = False
         """Whether the last batch was provisional. The user has then been told that the daemon can't store events."""
 
     async def load_names(self) -> None:
         """Request the names of all nodes, unless the output is JSON, which has only numbers."""
-        if not self._output.is_json:
-            self._names_loaded_at_s = time.monotonic()
+        if self._output.is_json:
+            return
+        try:
             await load_node_names(self._output, self._api)
+        finally:
+            # Counted from the end, so that slow requests leave time for the events.
+            self._names_loaded_at_s = time.monotonic()
 
     async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
         """Connect, and print the stream. With ``fills_restarts``, return at a ``restart`` gap without printing it."""
@@ -151,19 +155,15 @@ class _StreamPrinter:
         if batch.provisional:
             return
         events = await last_events.new_events_of(batch)
-        if self._needs_names(events):
-            # If this request fails, the new node is shown by its number. A lost connection is reported by the stream.
+        are_names_old = time.monotonic() - self._names_loaded_at_s > NAMES_INTERVAL_S
+        if events and are_names_old:
+            # If this request fails, the known names stay in use. A lost connection is reported by the stream.
             with suppress(DaemonError):
                 await self.load_names()
         for event in events:
             self._output.print_event(event)
         sys.stdout.flush()
         self.reached_ms = batch.data.window_end
-
-    def _needs_names(self, events: Sequence[Event]) -> bool:
-        has_new_node = any(event["node"] not in self._output.node_names for event in events)
-        may_request = time.monotonic() - self._names_loaded_at_s > NAMES_INTERVAL_S
-        return has_new_node and may_request
 
 
 async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> None:

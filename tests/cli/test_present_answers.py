@@ -1,0 +1,71 @@
+"""Tests that ``vizctl`` does not answer about another time than the user means, nor with an outdated name."""
+
+import asyncio
+import io
+import re
+from contextlib import redirect_stdout
+from typing import Any
+
+from tests.support.events.decoded import event_json
+from tests.support.processes.vizctl import VizctlCase
+from tests.support.web.scripted_daemon import ScriptedDaemon
+from vizd.cli.commands import tail
+from vizd.cli.filters import FilterOptions
+from vizd.cli.options import CommonOptions
+from vizd.client.errors import DaemonError
+from vizd.client.subscription import Subscription
+from vizd.client.timestamps import time_text
+
+COMMANDS_WITH_AT = ("state", "shards", "incidents")
+
+
+class FutureTests(VizctlCase):
+    def test_an_hour_ahead_of_the_daemon_is_refused_and_two_seconds_are_not(self) -> None:
+        self.publish()
+        now_ms = self.daemon.get("/api/state")[1]["at"]
+        for command in COMMANDS_WITH_AT:
+            error = self.trouble("--url", self.url, command, "--at", str(now_ms + 3_600_000))
+            self.assertIn(f"--at is {time_text(now_ms + 3_600_000)}, but nothing is known after", error)
+        self.assertIn("elected", self.ask("state", "--at", str(now_ms + 2_000)))
+
+    def test_the_error_for_an_opened_file_names_its_end(self) -> None:
+        self.publish()
+        file = self.mktemp()
+        [exported] = self.items("export", file)
+        end_ms = exported["to_ms"]
+        url = self.line(self.start("open", "--no-browser", file)).strip()
+        self.vizctl("--url", url, "incidents", "--at", str(end_ms + 60_000))
+        error = self.trouble("--url", url, "incidents", "--at", str(end_ms + 60_001))
+        self.assertIn(f"nothing is known after {time_text(end_ms)}", error)
+
+
+class WithoutDaemonTests(VizctlCase):
+    def setUp(self) -> None:
+        """Do not start the daemon of ``VizctlCase``."""
+
+    def test_a_capital_m_is_refused_with_both_meanings(self) -> None:
+        for arguments in (("availability", "--from", "-1M"), ("history", "--to", "now-1d1M")):
+            self.assertIn("M can mean a minute or a month", self.trouble(*arguments, status=2))
+
+    def test_other_capitals_are_accepted(self) -> None:
+        daemon = ScriptedDaemon(self, state=[{"at": 10_000_000}], incidents=[{"incidents": []}])
+        self.vizctl("--url", daemon.url, "incidents", "--from", "-1H1MIN5000MS")
+        self.assertIn(f"/api/incidents?from={10_000_000 - 3_665_000}", daemon.targets)
+
+    def names_in_tail(self, *names: str) -> list[str]:
+        """Return what ``tail`` calls node 1 in a line for each of its names. The first one is there at the start."""
+        self.patch(tail, "NAMES_INTERVAL_S", -1.0)
+        event = event_json("Swim.Alive", node=1) | {"ts": 1_000, "node": 1}
+        batch = {"type": "batch", "data": {"window_start": 1, "window_end": 2, "events": [event], "summary": {}}}
+        coverage: list[Any] = [{"nodes": [{"node": 1, "name": name}]} for name in (names[0], *names)]
+        steps = [*[batch] * len(names), {"type": "error", "message": "the end"}]
+        daemon = ScriptedDaemon(self, steps, coverage=coverage, state=[{"nodes": [{"node": 1, "label": "db-label"}]}])
+        with redirect_stdout(io.StringIO()) as output, self.assertRaisesRegex(DaemonError, "the end"):
+            asyncio.run(tail.print_stream(CommonOptions(daemon.url), Subscription(), FilterOptions((), (), ())))
+        return re.findall(r"db-\w+", output.getvalue())
+
+    def test_tail_prints_the_new_name_of_a_node(self) -> None:
+        self.assertEqual(self.names_in_tail("db-old", "db-new"), ["db-old", "db-new"])
+
+    def test_tail_drops_the_label_of_a_node_whose_name_has_become_short(self) -> None:
+        self.assertEqual(self.names_in_tail("db-" + "long" * 10, "db-new"), ["db-label", "db-new"])
