@@ -14,7 +14,7 @@ from tests.support.tcp_proxy import Proxy
 from tests.support.tokens import token_named
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher as Client
-from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
+from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent, WalEvt
 
 
 def members(daemon: Daemon) -> dict[int, Any]:
@@ -67,6 +67,21 @@ class OneDaemonTests(ForgetCase):
         self.assertIn("'2' is not a member", self.forget(daemon, "2", status=1))
         daemon.wait_for(r"db_b \(node 2\) is forgotten at the request of ")
         self.connect(daemon, 2, "db b")
+
+    def test_a_name_selects_the_events_of_a_forgotten_node_and_of_its_replacement(self) -> None:
+        self.daemon = self.start_daemon()
+        name = "db-2.norikv.default.svc.cluster.local"
+        for node in (2, 15):
+            publisher = self.connect(self.daemon, node, name)
+            publisher.send([VizEvent(wal=WalEvt(node=node, fsync=WalEvt.Fsync(ms=1)))])
+            publisher.wait_stored()
+            if node == 2:
+                publisher.close()
+                self.daemon.wait_until(lambda: members(self.daemon)[2]["stream"] != "talking")
+                self.forget(self.daemon, "2")
+        expected = {name: [2, 15], "db-2": [2, 15], "not:db-2": [], "db-2#15": [15], f"{name}#2": [2], "2": [2]}
+        for word, nodes in expected.items():
+            self.assertEqual([event["node"] for event in self.items("history", "--nodes", word)[:-1]], nodes, word)
 
     def test_the_removal_is_on_the_disk_when_it_is_answered(self) -> None:
         options = ("--data-dir", str(Path(self.mktemp()).absolute()))

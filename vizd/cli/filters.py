@@ -230,17 +230,26 @@ def _matching_nodes(word: str, names: Mapping[int, str], labels: Mapping[int, st
     """Return the nodes that a word means. The first of these readings that fits is used:
 
     1. The word is only digits, and a known node has this number.
-    2. The word is the label of a node.
-    3. The word is a name. Several nodes can have the same one.
+    2. The word is a name or a label. It means each node that has it, such as a forgotten one and its replacement.
+    3. The word is a name or a label with a number, such as ``db#2``. It means only that node.
     4. The word is a number such as ``2`` or ``node 2``, whether or not such a node is known.
     """
     number = _parse_id(_NUMBERED_NODE, word)
     by_number = [] if number is None else [number]
     if word.isdigit() and number in labels:
         return by_number
-    by_label = _nodes_called(word, labels)
-    by_name = _nodes_called(word, names)
-    return by_label or by_name or by_number
+    name, _, suffix = word.rpartition("#")
+    by_name_and_number = [node for node in _namesakes(name, names, labels) if str(node) == suffix]
+    return _namesakes(word, names, labels) or by_name_and_number or by_number
+
+
+def _namesakes(word: str, names: Mapping[int, str], labels: Mapping[int, str]) -> list[int]:
+    """Return the nodes that have a word as their name or label, and the others with the names of these."""
+    plain_labels = {node: label.removesuffix(f"#{node}") for node, label in labels.items()}
+    called = {*_nodes_called(word, plain_labels), *_nodes_called(word, names)}
+    # A label can be a short form of the name, and a forgotten node has none.
+    full_names = {names[node] for node in called if names.get(node)}
+    return sorted(called.union(node for node, name in names.items() if name in full_names))
 
 
 def _nodes_called(word: str, names: Mapping[int, str]) -> list[int]:
