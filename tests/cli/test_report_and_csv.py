@@ -2,18 +2,23 @@
 
 import csv
 import io
+import json
+import subprocess
 from pathlib import Path
 
 import msgspec
 from click.testing import CliRunner
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.events.decoded import event_json
+from tests.support.events.decoded import event_json, window_event
 from tests.support.events.protobuf import event_of
+from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.processes.vizctl import VizctlCase
+from tests.support.web.served_log import serve_file, serve_log
 from vizd.cli.main import vizctl
 from vizd.cli.spreadsheet import csv_line, event_row
 from vizd.client.publisher import Publisher
+from vizd.incident_file.chunks import MAX_BODY_BYTES, find_chunks, write_chunk
 from vizd.incident_file.writer import IncidentWriter
 
 
@@ -52,6 +57,51 @@ class DamagedFileTests(SynchronousTestCase):
             file.truncate(file.tell() - 1)
         result = CliRunner().invoke(vizctl, ["report", name, "--json"])
         self.assertIn("is damaged: the end is missing", result.output)
+
+
+class DamagedReportTests(VizctlCase):
+    def setUp(self) -> None:
+        """Make the file of an incident with several chunks of windows."""
+        cluster = LoggedCluster()
+        cluster.connect(1, 2)
+        cluster.kill(2)
+        for _ in range(40):
+            cluster.happen([window_event("Swim.Alive", node=1)] * 500, length_ms=1_000)
+        self.whole = serve_log(cluster.log, cluster.folds).get("/api/export").body
+        self.path = Path(self.mktemp())
+
+    def with_second_windows(self, items: list[str]) -> bytes:
+        """Return the file with other items in its second chunk of windows, and correct checksums."""
+        chunks = list(find_chunks(io.BytesIO(self.whole)))
+        index = [index for index, chunk in enumerate(chunks) if chunk.head.kind == "windows"][1]
+        replaced = io.BytesIO()
+        write_chunk(replaced, chunks[index].head, items)
+        return self.whole[: chunks[index].offset] + replaced.getvalue() + self.whole[chunks[index + 1].offset :]
+
+    def report(self, content: bytes, *options: str, status: int) -> subprocess.CompletedProcess[str]:
+        self.path.write_bytes(content)
+        return self.vizctl("report", str(self.path), *options, status=status)
+
+    def test_the_report_of_a_whole_file_has_no_note(self) -> None:
+        done = self.report(self.whole, status=0)
+        self.assertEqual((done.stdout[:2], done.stderr), ("# ", ""))
+
+    def test_the_report_of_a_cut_file_says_so_and_is_a_failure(self) -> None:
+        text = self.report(self.whole[:-1], status=1).stdout
+        self.assertRegex(text, r"\A> This report is from an incomplete file.* after 2025-\S+Z\.\n\n# Node 2 ")
+        self.assertEqual(json.loads(self.report(self.whole[:-1], "--json", status=1).stdout), {"report": text})
+
+    def test_an_opened_file_that_is_cut_gives_the_same_report(self) -> None:
+        served = serve_file(self.whole[:-1])
+        [incident] = served.json("/api/incidents")["incidents"]
+        text = served.get(f"/api/incidents/{incident['id']}/report").body.decode()
+        self.assertEqual(text, self.report(self.whole[:-1], status=1).stdout)
+
+    def test_a_chunk_above_the_limit_is_noticed_before_its_windows_are_read(self) -> None:
+        content = self.with_second_windows(["x" * MAX_BODY_BYTES])
+        self.assertRegex(self.report(content, status=1).stderr, r"the chunk is too large; missing: [\d,]+ events")
+        [gap] = serve_file(content).json("/api/history")["gaps"]
+        self.assertEqual(gap["reason"], "corrupt")
 
 
 class CommandTests(VizctlCase):

@@ -135,14 +135,25 @@ class PackedChunk:
     head: Head
     body: bytes
 
+    def check_size(self) -> None:
+        """Check the size that the body declares for its items, without unpacking it.
+
+        :raises ValueError: it is too large, or cannot be read. The text is the reason.
+        """
+        try:
+            declared_bytes = zstandard.frame_content_size(self.body)
+        except zstandard.ZstdError as error:
+            raise ValueError(f"the chunk cannot be unpacked ({error})") from None
+        if declared_bytes > MAX_BODY_BYTES:
+            raise ValueError("the chunk is too large")
+
     def unpacked_body(self) -> bytes:
         """Return the MessagePack of the items.
 
         :raises ValueError: it cannot be unpacked, or is too large. The text is the reason.
         """
+        self.check_size()
         try:
-            if zstandard.frame_content_size(self.body) > MAX_BODY_BYTES:
-                raise ValueError("the chunk is too large")
             return zstandard.ZstdDecompressor().decompress(self.body, max_output_size=MAX_BODY_BYTES)
         except zstandard.ZstdError as error:
             raise ValueError(f"the chunk cannot be unpacked ({error})") from None

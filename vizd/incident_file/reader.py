@@ -130,6 +130,9 @@ class IncidentReader:
             if isinstance(found, DamagedPart):
                 self.report(found)
                 continue
+            # An opened file unpacks its windows only when they are read, which is too late to report them.
+            if found.head.kind == "windows" and not self._check_size(found):
+                continue
             if found.head.to_ms is not None:
                 latest_ms = found.head.to_ms
             if found.head.kind == "end":
@@ -137,6 +140,15 @@ class IncidentReader:
             yield found
         if not has_end:
             self.report(f"the end is missing: there is no data after {_instant_text(latest_ms)}")
+
+    def _check_size(self, chunk: PackedChunk) -> bool:
+        """Return whether the size of a chunk allows to unpack it. If not, report it."""
+        try:
+            chunk.check_size()
+        except ValueError as error:
+            self.report(DamagedPart(chunk.offset, str(error), chunk.head))
+            return False
+        return True
 
     def _report_missing(self, count: int, after_ms: int | None) -> None:
         if count == 1:

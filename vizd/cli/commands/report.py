@@ -1,6 +1,7 @@
 """The command ``report``, which prints incidents in Markdown: from a daemon, or from an incident file."""
 
 import re
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -33,8 +34,11 @@ def report(options: CommonOptions, source: str, incident_id: str | None) -> None
     output = Output(options.is_json)
     # --incident selects from a file, so with it the argument is always a file.
     if incident_id or _is_file(source):
-        reports = _reports_in_file(output, source, incident_id)
+        loaded = _load_file(output, source)
+        reports = _reports_in_file(loaded, source, incident_id)
         run_to_end(_print_reports(output, reports))
+        if loaded.info.damage:
+            sys.exit(1)
     else:
         run_to_end(_print_report_of_daemon(options, output, source))
 
@@ -58,32 +62,37 @@ async def _print_reports(output: Output, reports: Sequence[str]) -> None:
         output.print_report(markdown)
 
 
-def _reports_in_file(output: Output, name: str, incident_id: str | None) -> list[str]:
+def _reports_in_file(loaded: "LoadedFile", name: str, incident_id: str | None) -> list[str]:
     """Return the reports of the incidents in a file, the oldest first. Exit if there are none.
 
     :param incident_id: only this incident; ``None``: all.
     """
     # Imported here because it loads the code of the daemon, which is slow.
     from vizd.diagnosis.incidents.text.report import report as report_text
+    from vizd.diagnosis.incidents.text.report import with_damage_note
 
-    incidents = _load_file(output, name).folds.incidents
+    incidents = loaded.folds.incidents
     oldest_first = sorted(incidents.between(from_ms=None, to_ms=None), key=lambda incident: incident.from_ms)
     all_ids = [incident.id for incident in oldest_first]
     wanted_ids = [incident_id] if incident_id else all_ids
     # ``get`` also finds an incident that has become a part of another one, and is not in the list.
     reports = [report_text(incident) for incident in map(incidents.get, wanted_ids) if incident]
+    is_damaged = bool(loaded.info.damage)
     if not reports:
-        exit_with_error(_no_incident_text(name, incident_id, all_ids))
+        subject = f"the readable part of {file_name_text(name)}" if is_damaged else file_name_text(name)
+        exit_with_error(_no_incident_text(subject, incident_id, all_ids))
+    if is_damaged:
+        return [with_damage_note(markdown, loaded.info.to_ms) for markdown in reports]
     return reports
 
 
-def _no_incident_text(name: str, wanted_id: str | None, all_ids: Sequence[str]) -> str:
+def _no_incident_text(subject: str, wanted_id: str | None, all_ids: Sequence[str]) -> str:
     if not all_ids:
-        return f"{file_name_text(name)} has no incident"
+        return f"{subject} has no incident"
     listed_ids = ", ".join(all_ids[:_MAX_LISTED_IDS])
     if len(all_ids) > _MAX_LISTED_IDS:
         listed_ids += ", ..."
-    return f"{file_name_text(name)} has no incident {wanted_id!r}; it has {listed_ids}"
+    return f"{subject} has no incident {wanted_id!r}; it has {listed_ids}"
 
 
 def _load_file(output: Output, name: str) -> "LoadedFile":

@@ -15,7 +15,7 @@ from twisted.web.server import Request
 from vizd.diagnosis.archive.catalog import PARTS, Catalog, Entry
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Incident, Summary
-from vizd.diagnosis.incidents.text.report import iso_time, report
+from vizd.diagnosis.incidents.text.report import iso_time, report, with_damage_note
 from vizd.eventlog.interfaces import ILog
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
@@ -251,7 +251,7 @@ def _describe_archived_parts(entry: Entry) -> list[dict[str, Any]]:
 
 
 class ReportEndpoint(ApiEndpoint[DaemonParts]):
-    """Sends the report of an incident. That of an open one starts with a warning while the daemon is stale."""
+    """Sends the report of an incident. It starts with a warning if the daemon is stale, or the file is damaged."""
 
     is_costly = False
     log_source = "incidents"
@@ -272,6 +272,9 @@ class ReportEndpoint(ApiEndpoint[DaemonParts]):
             # Without the reason, which names paths and addresses: reports are passed on.
             since = iso_time(stale["since_ms"])
             text = f"> This may be out of date. The daemon has stored no new events since {since}.\n\n{text}"
+        file = self.parts.file
+        if file is not None and file.damage:
+            text = with_damage_note(text, file.to_ms)
         return send_body(request, b"text/markdown; charset=utf-8", text.encode())
 
 

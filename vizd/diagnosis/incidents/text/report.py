@@ -12,7 +12,7 @@ from vizd.diagnosis.incidents.incident import Advice, Incident, NodeVersion, Obs
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.verdicts.phrases import exact_duration_text, joined
 
-__all__ = ["iso_time", "report"]
+__all__ = ["iso_time", "report", "with_damage_note"]
 
 _LETTERS = r"(?:[^\W_]|[\u2068\u2069])+"
 """Letters and digits, and the characters that isolate a name which is written from right to left."""
@@ -37,6 +37,12 @@ def report(incident: Incident, cluster_name: str | None = None) -> str:
             if content:
                 blocks += [f"## {heading}", content]
     return "\n\n".join(blocks) + "\n"
+
+
+def with_damage_note(markdown: str, end_ms: int) -> str:
+    """Return the report from a damaged incident file, whose readable part ends at ``end_ms``."""
+    note = "This report is from an incomplete file, which is damaged or cut off. It can lack problems and outages."
+    return f"> {note} Nothing is known about the time after {iso_time(end_ms)}.\n\n{markdown}"
 
 
 def iso_time(at_ms: int) -> str:
