@@ -185,7 +185,7 @@ class ColorTests(SynchronousTestCase):
     def test_the_tile_data_is_red_while_a_daemon_is_down_or_stale(self) -> None:
         [mapping] = panel_titled("Data")["fieldConfig"]["defaults"]["mappings"]
         red = {result["text"] for result in mapping["options"].values() if meaning_of(result["color"]) == TROUBLE}
-        self.assertEqual(red, {"stale", "no answer", "no data"})
+        self.assertEqual(red, {"stale", "outdated", "no answer", "no data"})
 
     def test_a_tile_is_green_only_for_a_count_of_0(self) -> None:
         for tile in panels_of_type("stat"):

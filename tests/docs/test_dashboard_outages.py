@@ -37,6 +37,7 @@ def daemon(
     reasons = {**WRITES_REASONS, "stale": "unknown"}
     return [
         input_series("up", name, {}, "1"),
+        gauge("build_info", 1),
         gauge("log_info", 1, log=log),
         gauge("stale", int(is_stale)),
         gauge("shards_at_risk", at_risk),
@@ -48,6 +49,11 @@ def daemon(
 
 def stale_daemon(name: str = "a", dead: int = 0) -> Scraped:
     return daemon(name, nodes={"stale": 5 - dead, "dead": dead}, shards={"stale": 24}, is_stale=True)
+
+
+def former_daemon(name: str, up: int = 0) -> Scraped:
+    """Return a target that has answered as a daemon before, and has no other series of one now."""
+    return [input_series("up", name, {}, str(up)), input_series("norikv_vizd_build_info", name, {}, "1")]
 
 
 def value_of(title: str, text: str) -> int:
@@ -100,25 +106,62 @@ class FirstScreenTests(QueryTestCase):
         self.check_tiles(stale_daemon(dead=2), "stale", NOT_KNOWN | {DEAD: 2})
 
     def test_a_daemon_that_does_not_answer_gives_no_all_clear(self) -> None:
-        self.check_tiles([input_series("up", "a", {}, "0")], "no answer", NOT_KNOWN)
+        self.check_tiles(former_daemon("a"), "no answer", NOT_KNOWN)
 
     def test_another_program_at_its_address_gives_no_all_clear(self) -> None:
-        self.check_tiles([input_series("up", "a", {}, "1")], "no answer", NOT_KNOWN)
+        self.check_tiles(former_daemon("a", up=1), "no answer", NOT_KNOWN)
 
     def test_without_a_target_there_is_no_all_clear(self) -> None:
         self.check_tiles([], "no data", NOT_KNOWN)
 
     def test_a_healthy_cluster_gives_no_all_clear_for_one_whose_daemon_is_down(self) -> None:
-        self.check_tiles([*daemon("a"), input_series("up", "b", {}, "0")], "no answer", NOT_KNOWN)
+        self.check_tiles([*daemon("a"), *former_daemon("b")], "no answer", NOT_KNOWN)
 
     def test_an_outage_is_counted_while_another_daemon_is_down(self) -> None:
         outage = daemon("a", nodes={"up": 3, "dead": 2})
-        self.check_tiles([*outage, input_series("up", "b", {}, "0")], "no answer", NOT_KNOWN | {DEAD: 2})
+        self.check_tiles([*outage, *former_daemon("b")], "no answer", NOT_KNOWN | {DEAD: 2})
 
     def test_a_stale_daemon_does_not_count_beside_a_current_one_with_the_same_log(self) -> None:
         for stale, current in ("ab", "ba"):
             scraped = [*stale_daemon(stale, dead=2), *daemon(current, nodes={"up": 4, "dead": 1})]
             self.check_tiles(scraped, "stale", NOT_KNOWN | {DEAD: 1})
+
+
+def scraped_each_minute(name: str, answers: int, failures: int = 0, *, is_removed: bool = False) -> Scraped:
+    """Return a healthy daemon that answers for some minutes, and then fails for some. Then nothing is scraped."""
+    ending = " stale" if failures or is_removed else ""
+    up, *own = daemon(name)
+    up_values = f"1x{answers}" + " 0" * failures + " stale" * is_removed
+    return [up | {"values": up_values}, *(each | {"values": f"{each['values']}x{answers}{ending}"} for each in own)]
+
+
+class DataAgeTests(QueryTestCase):
+    def check_data(self, scraped: Scraped, texts: Mapping[int, str], range_s: int = 3_600) -> None:
+        """Assert the text of the tile "Data" at some seconds."""
+        [query] = queries(range_s=range_s)["Data"]
+        expectations = [expectation(query, [({}, value_of("Data", text))], at_s) for at_s, text in texts.items()]
+        self.check(scraped, expectations, interval_s=60)
+
+    def test_data_is_not_current_for_long_after_the_scrapes_have_stopped(self) -> None:
+        self.check_data(scraped_each_minute("a", answers=1), {180: "current", 240: "outdated", 420: "no data"})
+
+    def test_one_daemon_without_scrapes_is_enough(self) -> None:
+        self.check_data([*scraped_each_minute("a", answers=5), *scraped_each_minute("b", answers=1)], {300: "outdated"})
+
+    def test_a_daemon_that_has_not_answered_in_the_whole_time_range_counts(self) -> None:
+        scraped = [*scraped_each_minute("a", answers=91), *scraped_each_minute("b", answers=1, failures=90)]
+        self.check_data(scraped, {91 * 60: "no answer"})
+
+    def test_a_daemon_counts_after_more_than_a_day_if_it_has_answered_in_the_time_range(self) -> None:
+        failing = scraped_each_minute("b", answers=1, failures=25 * 60)
+        self.check_data(failing, {25 * 3_600: "no answer"}, range_s=2 * 86_400)
+
+    def test_a_removed_target_drops_out(self) -> None:
+        scraped = [*scraped_each_minute("a", answers=5), *scraped_each_minute("b", answers=1, is_removed=True)]
+        self.check_data(scraped, {120: "current", 300: "current"})
+
+    def test_a_target_that_has_never_been_a_daemon_does_not_count(self) -> None:
+        self.check_data([*daemon("a"), input_series("up", "other", {}, "0")], {0: "current"})
 
 
 def running(last_scrape: int, name: str = "a", first_scrape: int = 0) -> Scraped:
@@ -192,7 +235,7 @@ class StepTests(QueryTestCase):
             for other, other_labels, value in (("shards_at_risk", {}, 0), ("node_disk_size_bytes", NODE, 1)):
                 if other != metric:
                     scraped.append(input_series(f"norikv_vizd_{other}", name, other_labels, f"{value}x20"))
-            query = by_title[title][index].replace('instance=~".+"', f'instance="{name}"')
+            query = by_title[title][index].replace('instance=~".*"', f'instance="{name}"')
             worst = 9 if values == RISES else 2
             expectations.append(expectation(f"sum({query})", [({}, worst)], at_s=301))
         self.check(scraped, expectations, SCRAPE_INTERVAL_S)

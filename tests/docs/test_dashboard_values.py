@@ -281,8 +281,10 @@ class DashboardValuesTests(QueryTestCase):
         self.assertEqual([test["expr"] for test in expectations if not test["exp_samples"]], [])
         self.check(scraped, expectations, interval_s=60)
 
-    def test_each_query_returns_the_truth(self) -> None:
-        self.check_all_panels(list(all_series()))
+    def test_each_query_returns_the_truth_beside_another_program_in_the_same_job(self) -> None:
+        values = {name: 1_000 for name in LABEL_NAMES if name.startswith("process_")} | {"up": 1}
+        other_program = [series(name, "other", {}, value) for name, value in values.items()]
+        self.check_all_panels([*other_program, *all_series()])
 
     def test_the_previous_log_of_a_daemon_does_not_count(self) -> None:
         # A Prometheus that restarts together with the daemon does not mark the old series as stale.
@@ -305,4 +307,5 @@ class DashboardValuesTests(QueryTestCase):
         [query] = queries()["CPU"]
         between_scrapes_s = 301
         one_core = expectation(query, [({"job": "norikv-vizd", "instance": "a"}, 1)], at_s=between_scrapes_s)
-        self.check([counter], [one_core], interval_s)
+        build_info = input_series("norikv_vizd_build_info", "a", {}, f"1x{scrapes}")
+        self.check([counter, build_info], [one_core], interval_s)

@@ -47,14 +47,16 @@ def panel_titled(title: str) -> Panel:
     return panel
 
 
-def queries(step_s: int = 15, rate_interval_s: int = 60) -> dict[str, list[str]]:
+def queries(step_s: int = 15, rate_interval_s: int = 60, range_s: int = 3_600) -> dict[str, list[str]]:
     """Return the queries of each panel by its title, for all daemons.
 
     The defaults are Grafana's values for a short time range, with the defaults of a data source.
     """
+    _, job, instance = dashboard()["templating"]["list"]
     variables = {
-        "$job": ".+",
-        "$instance": ".+",
+        "$job": job["allValue"],
+        "$instance": instance["allValue"],
+        "$__range": f"{range_s}s",
         "$__interval": f"{step_s}s",
         "$__rate_interval": f"{rate_interval_s}s",
     }

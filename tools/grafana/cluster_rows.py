@@ -116,16 +116,18 @@ _END_OF_RANGE = Row(
             shows="Whether the state of the cluster at the end of the time range is known. With several daemons, the "
             "worst one counts. This does not say that the cluster is healthy.",
             worry="If it is not `current`, an outage can be missing from all panels. `no data`: the time range ends "
-            "in the future, as after zooming out or with Today. Or no daemon has answered in this range, or "
-            "Prometheus has no such target at its end. `stale`: a daemon stores no new events, and its /health has "
-            "the reason. `no answer`: a scrape has failed. `no nodes`: a daemon knows no node. If another daemon "
-            "shares the log, select it in Instance.",
+            "in the future, as after zooming out or with Today. Or no daemon has answered in this range or the last "
+            "day, or Prometheus has no such target at its end. `stale`: a daemon stores no new events, and its "
+            "/health has the reason. `outdated`: the last scrape of a daemon is over 150 s old. `no answer`: a "
+            "scrape has failed. `no nodes`: a daemon knows no node. If another daemon shares the log, select it in "
+            "Instance.",
             query=data_state(),
             words={
                 # Not green, because it is also current during an outage.
                 DataState.CURRENT: ("current", colors.NEUTRAL),
                 DataState.NO_NODES: ("no nodes", colors.UNKNOWN),
                 DataState.STALE: ("stale", colors.CRITICAL),
+                DataState.OUTDATED: ("outdated", colors.CRITICAL),
                 DataState.NO_ANSWER: ("no answer", colors.CRITICAL),
                 DataState.NO_TARGET: ("no data", colors.CRITICAL),
             },

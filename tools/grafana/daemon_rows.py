@@ -9,6 +9,7 @@ from tools.grafana.queries import (
     log_increase,
     log_latest,
     metric,
+    of_daemons,
     p99,
     positive_sums,
     rate,
@@ -220,7 +221,7 @@ _PROCESS = Row(
             title="CPU",
             shows="The CPU time of each daemon, as a share of one core.",
             worry="Near 100 %, because the daemon uses little more than one core.",
-            series=[Series(rate(selected("process_cpu_seconds_total")), "{{instance}}")],
+            series=[Series(of_daemons(rate(selected("process_cpu_seconds_total"))), "{{instance}}")],
             unit="percentunit",
         ),
         Lines(
@@ -228,7 +229,7 @@ _PROCESS = Row(
             title="Memory",
             shows="The resident memory of each daemon. It rises until the log is full.",
             worry="It exceeds --buffer-mb by more than 384 MiB, and so nears the recommended limit.",
-            series=[Series(selected("process_resident_memory_bytes"), "{{instance}}")],
+            series=[Series(of_daemons(selected("process_resident_memory_bytes")), "{{instance}}")],
             unit="bytes",
         ),
         Lines(
@@ -253,7 +254,9 @@ _PROCESS = Row(
                 Series(_share(metric("inbox_events"), metric("inbox_limit_events")), "inbox", colors.SECOND_NEUTRAL),
                 Series(_share(metric("log_bytes"), metric("log_limit_bytes")), "log (--buffer-mb)", colors.NEUTRAL),
                 Series(_client_share(), "clients (--max-clients)", "yellow"),
-                Series(_share(selected("process_open_fds"), selected("process_max_fds")), "open files", "text"),
+                Series(
+                    _share(selected("process_open_fds"), of_daemons(selected("process_max_fds"))), "open files", "text"
+                ),
             ],
             unit="percentunit",
             least_top=0.1,

@@ -55,6 +55,8 @@ def _label_variable(label: str, selector: str) -> dict[str, Any]:
         "definition": query,
         "refresh": 2,  # At each change of the time range.
         "includeAll": True,
+        # By default, All is the values of the time range, which lack a daemon that has not answered in it.
+        "allValue": ".*",
         "multi": True,
         "current": {"text": "All", "value": "$__all"},
         "sort": 1,

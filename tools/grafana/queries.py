@@ -18,6 +18,7 @@ __all__ = [
     "log_latest",
     "log_lowest",
     "metric",
+    "of_daemons",
     "p99",
     "positive_sums",
     "rate",
@@ -29,6 +30,10 @@ _STALE_PENALTY_S = 3_600
 is not stale then has a newer one."""
 _LONGEST_SCRAPE_GAP = "1h"
 """How far a query looks for the previous value of a counter. A longer range makes each step more expensive."""
+_MAX_SAMPLE_AGE_S = 150
+"""Older data is not current. With a scrape each minute, this allows for one that is missing."""
+_DAEMON_MEMORY = "1d"
+"""A target counts as a daemon for this long after its last answer, also in a shorter time range."""
 
 
 class DataState(IntEnum):
@@ -37,12 +42,13 @@ class DataState(IntEnum):
     CURRENT = 0
     NO_NODES = 1
     STALE = 2
-    NO_ANSWER = 3
-    NO_TARGET = 4
+    OUTDATED = 3
+    NO_ANSWER = 4
+    NO_TARGET = 5
 
 
 def selected(name: str, *matchers: str) -> str:
-    """Return the selector of a metric, for the daemons that the dashboard's variables select."""
+    """Return the selector of a metric, for the targets that the variables select. All includes other programs."""
     all_matchers = ['job=~"$job"', 'instance=~"$instance"', *matchers]
     return name + "{" + ", ".join(all_matchers) + "}"
 
@@ -50,6 +56,16 @@ def selected(name: str, *matchers: str) -> str:
 def metric(name: str, *matchers: str) -> str:
     """Return ``selected`` for one of the daemon's own metrics. ``name`` is without their prefix."""
     return selected(f"norikv_vizd_{name}", *matchers)
+
+
+def of_daemons(query: str) -> str:
+    """Return the results that are about daemons, of a query for a metric that other programs export too."""
+    return f"({query} and on (job, instance) {_answered_within(_LONGEST_SCRAPE_GAP)})"
+
+
+def _answered_within(duration: str) -> str:
+    """Return a series for each selected target that has answered as a daemon in this time."""
+    return f"last_over_time({metric('build_info')}[{duration}])"
 
 
 def highest_in_step(gauge: str) -> str:
@@ -153,11 +169,16 @@ def _series_labels(name: str) -> str:
 
 def data_state() -> str:
     """Return the worst ``DataState`` of the selected daemons. There is always one result, without labels."""
+    # If the scrapes just stop, as when an agent dies, Prometheus returns the last samples for 5 minutes.
+    is_outdated = f"time() - max by (job, instance) (timestamp({metric('stale')})) > {_MAX_SAMPLE_AGE_S}"
+    outdated = f"{DataState.OUTDATED} * group by (job, instance) ({is_outdated})"
     stale = f"{DataState.STALE} * {metric('stale')} > 0"
     no_nodes_or_current = f"sum by (job, instance) ({metric('nodes')}) == bool 0"
     # `up` is 1 if another program answers the scrape, so its value does not matter.
-    no_answer = f"{DataState.NO_ANSWER} * group by (job, instance) ({selected('up')})"
-    first_that_applies = " or on (job, instance) ".join([stale, no_nodes_or_current, no_answer])
+    daemons = f"{_answered_within(_DAEMON_MEMORY)} or {_answered_within('$__range')}"
+    targets = f"{selected('up')} and on (job, instance) ({daemons})"
+    no_answer = f"{DataState.NO_ANSWER} * group by (job, instance) ({targets})"
+    first_that_applies = " or on (job, instance) ".join([outdated, stale, no_nodes_or_current, no_answer])
     return f"max({first_that_applies}) or vector({DataState.NO_TARGET})"
 
 
