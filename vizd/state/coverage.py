@@ -15,6 +15,7 @@ Folds count them when they arrive, so answers must leave out the whole time.
 All processes with the same ``Hello.node`` are one node, with the name of the newest process.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import chain
@@ -51,6 +52,8 @@ _LATE_MS = 2_000
 """A measurement is late if it is further than this from the start of its window, where it is counted."""
 _CATCH_UP_MS = 500
 """The rest of a buffer, which is too new to be late, arrives within this time."""
+_MAX_UNSEEN_PERCENT = 10
+"""A step with more unseen time is *partial*. With 0, a short incident file would often have no step with a rate."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -267,6 +270,11 @@ class Coverage:
         node = self._nodes.get(number)
         return node.publisher.name if node else None
 
+    def first_seen_ms(self, number: int) -> int | None:
+        """Return the time from which the coverage of a node is known; ``None`` if the node is not known."""
+        node = self._nodes.get(number)
+        return node.first_seen_ms if node else None
+
     def clock_ahead_ms(self, number: int) -> int | None:
         """Return the clock of a node minus that of the log; ``None`` if it is not known."""
         node = self._nodes.get(number)
@@ -432,6 +440,23 @@ class Coverage:
             first = max(0, span.from_ms - from_ms) // step_ms
             steps.update(range(first, divide_up(min(span.to_ms, to_ms) - from_ms, step_ms)))
         return steps
+
+    def partial_steps(self, number: int, from_ms: int, to_ms: int, step_ms: int) -> set[int]:
+        """Return the indexes of the steps in [from_ms, to_ms) in which too much time of a node is unseen for a rate.
+
+        That is the time before ``oldest_ms``, before the node was first seen, and in which it was disconnected.
+        """
+        seen_ms = max(from_ms, self.oldest_ms or 0, self.first_seen_ms(number) or 0)
+        unseen = [CoverageSpan(from_ms, min(seen_ms, to_ms))]
+        if node := self._nodes.get(number):
+            unseen += node.disconnected_spans(seen_ms, to_ms)
+        unseen_ms = Counter[int]()
+        for span in unseen:
+            start_ms = span.from_ms - from_ms
+            end_ms = span.to_ms - from_ms
+            for index in range(start_ms // step_ms, divide_up(end_ms, step_ms)):
+                unseen_ms[index] += min(end_ms, (index + 1) * step_ms) - max(start_ms, index * step_ms)
+        return {index for index, ms in unseen_ms.items() if 100 * ms > _MAX_UNSEEN_PERCENT * step_ms}
 
     def is_late(self, number: int, ts: int, at_ms: int) -> bool:
         """Return whether an event of a node with the timestamp ``ts`` is too old to be counted at ``at_ms``."""

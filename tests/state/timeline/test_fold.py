@@ -60,6 +60,12 @@ class Model:
                 found.append(data["kind"])
         return found
 
+    def seen_ms(self, node: int, from_ms: int, to_ms: int) -> int:
+        """Return for how long in a range the log existed and a node was connected, if it has ever been."""
+        from_ms = max(from_ms, self.windows[0].start_ms, self.coverage.first_seen_ms(node) or 0)
+        covered = self.coverage.range_coverage(node, from_ms, to_ms)
+        return max(0, to_ms - from_ms) - (covered.disconnected_for_ms if covered else 0)
+
     def liveness(self, node: int, from_ms: int, to_ms: int) -> str | None:
         swim = [
             event["event"]["data"]["kind"].lower()
@@ -198,7 +204,8 @@ class ModelTests(Case):
         self.assertEqual(values["fsync_max"], max(durations_ms, default=None))
         step_s = (to_ms - from_ms) // 1_000
         is_over = any(window.end_ms >= to_ms for window in self.model.windows)
-        rate = round(len(durations_ms) / step_s, 2) if durations_ms and is_over else None
+        is_seen = 10 * self.model.seen_ms(node, from_ms, to_ms) >= 9 * (to_ms - from_ms)
+        rate = round(len(durations_ms) / step_s, 2) if durations_ms and is_over and is_seen else None
         self.assertEqual(values["fsyncs"], rate)
         for name, percent in (("fsync_p50", 50), ("fsync_p99", 99)):
             if durations_ms:
@@ -425,6 +432,33 @@ class BoundsTests(Case):
         for at_ms in range(1_100, 2_000, 50):
             self.fold(at_ms, *fsyncs(1))
         self.assertEqual(self.node(1)["fsyncs"], [20, 20])
+
+    def send_steadily(self, from_ms: int, to_ms: int) -> None:
+        """Connect node 1, and let it send 50 fsyncs and count 100 writes a second."""
+        counters = window_event("Lsm.Operations", node=1, owner=0, writes_begun=10)
+        self.fold(from_ms, marks=[mark(1, connected=True)], length_ms=0)
+        for at_ms in range(from_ms, to_ms, 100):
+            self.fold(at_ms, *fsyncs(5), counters, length_ms=100)
+
+    def rates(self) -> list[tuple[float | None, float | None]]:
+        [node] = self.ask(step_ms=5_000)["nodes"]
+        return list(zip(node["fsyncs"], node["engine_writes"], strict=True))
+
+    def test_the_first_step_of_the_log_has_no_rates_if_it_is_partial(self) -> None:
+        self.send_steadily(4_000, 10_000)
+        self.assertEqual(self.rates(), [(None, None), (50, 100)])
+        self.assertIsNotNone(self.ask(step_ms=5_000)["nodes"][0]["fsync_p99"][0])
+
+    def test_a_step_that_is_nine_tenths_covered_keeps_its_rates(self) -> None:
+        self.send_steadily(500, 10_000)
+        self.assertEqual(self.rates(), [(45, 90), (50, 100)])
+
+    def test_the_steps_in_which_a_node_connects_and_disconnects_have_no_rates(self) -> None:
+        self.fold(0)
+        self.send_steadily(3_000, 11_000)
+        self.fold(11_000, marks=[mark(1, connected=False)])
+        self.send_steadily(18_000, 25_000)
+        self.assertEqual(self.rates(), [(None, None), (50, 100), (None, None), (None, None), (50, 100)])
 
     def test_a_step_that_ends_while_the_answer_is_written_has_no_rates(self) -> None:
         counters = window_event("Lsm.Operations", node=1, owner=0, writes_begun=5)

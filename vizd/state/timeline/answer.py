@@ -6,7 +6,7 @@ slices of about equal work. Reading records takes time but makes no text, so suc
 Each array has one value per step, and ``null`` where there is no data.
 
 - ``counts``: events by type. If the log has no window in a step, ``counts`` and ``coverage`` are ``null``.
-- ``fsyncs``: per second, once the step is over.
+- ``fsyncs``: per second, once the step is over, unless it is one of ``Coverage.partial_steps``.
 - ``fsync_p50``, ``fsync_p99``: milliseconds, with a relative error of at most ``histogram.ERROR``.
 - ``fsync_max``: milliseconds, exact below ``fsync_tally.EXACT_MS``.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
@@ -49,10 +49,13 @@ REPORT_COLUMNS = {
     "disk_size_bytes": "the size of that disk",
     "disk_lasts_s": "the estimated seconds until it is full; null: that is not in sight",
     "disk_probe_ms": "the longest probe, also if it has failed or still waits",
-    "engine_reads": "reads per second that have begun in its engines; null until the step is over",
+    "engine_reads": "reads per second that have begun in its engines; null in a step that is partial or not over",
     "engine_writes": "the same for writes, which each replica of a shard counts",
 }
 """The arrays that a node has only if it probes or counts, with their descriptions. ``Report.space`` is first."""
+
+_COUNTED_RATES = ("fsyncs", "engine_reads", "engine_writes")
+"""The rates that are a count divided by the length of the step. Reports of requests have their own interval."""
 
 _RECORDS_PER_SLICE = 100
 """The work for one slice, about 1 ms. The unit of all work is the reading of one record."""
@@ -200,7 +203,16 @@ class _TimelineJson:
                 cost = 0
         yield _Part(cost=cost)
         yield from self._read_reports(node, columns)
+        self._clear_partial_rates(node.number, columns)
         return columns
+
+    def _clear_partial_rates(self, number: int, columns: _Columns) -> None:
+        """Remove the rates of the steps in which a node was seen for only a part of the time. They are too low."""
+        steps = self._steps
+        partial = self._coverage.partial_steps(number, self._from_ms, steps.to_s * 1_000, self._step_ms)
+        for name in columns.keys() & _COUNTED_RATES:
+            for index in partial:
+                columns[name][index] = None
 
     def _read_reports(self, node: TimelineNode, columns: _Columns) -> Iterator[_Part]:
         """Write the values of ``REPORT_COLUMNS`` into ``columns``, which creates missing arrays."""

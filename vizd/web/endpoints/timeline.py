@@ -54,7 +54,7 @@ def _node_timeline_schema() -> Schema:
         "fsync_p99": _column(NUMBER, "the 99th percentile of these durations"),
         "fsync_max": _column(NUMBER, "the longest of these durations"),
         "pressure": _column(NUMBER, "the highest write pressure ratio"),
-        "fsyncs": _column(NUMBER, "fsyncs per second; null until the step is over"),
+        "fsyncs": _column(NUMBER, "fsyncs per second; null in a step that is partial or not over"),
         "liveness": _column(
             string_enum((*LIVENESS, "connected", "unknown")),
             "what Swim reports at the end of the step; without a report, `connected` or `unknown`",
