@@ -19,7 +19,7 @@ from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
 from vizd.config.options import Config
 from vizd.diagnosis.incidents.present import Present
-from vizd.eventlog.marks import PublisherId, PublisherMark, SilenceRequest
+from vizd.eventlog.marks import CLOSED, PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
@@ -116,6 +116,19 @@ class CollectorTests(SynchronousTestCase):
             scrape.by("node_requests_per_second", "status"), {"success": 10, "not_leader": 1, "error": 0.5}
         )
         self.assertEqual(scrape.by("node_request_mean_seconds", "number"), {"1": 0.002})
+
+    def test_a_node_loses_its_rates_with_its_verdict_and_not_with_its_connection(self) -> None:
+        def nodes_with_rates() -> list[set[str]]:
+            names = ("node_requests_per_second", "node_operations_per_second", "node_request_mean_seconds")
+            series = self.scrape().series
+            return [{dict(pairs)["number"] for each, pairs in series if each.endswith(name)} for name in names]
+
+        for node in (1, 2):
+            self.publish(950 + 50 * node, [requests_event(node, writes_succeeded=100)], node=node)
+        self.log.append(replace(draft(2_000), marks=[mark(2, connected=False, end=CLOSED)]))
+        self.assertEqual(nodes_with_rates(), [{"1", "2"}] * 3)
+        self.publish(4_000, [window_event("Swim.Confirm", 1, node=2)])
+        self.assertEqual(nodes_with_rates(), [{"1"}] * 3)
 
     def test_names_follow_the_conventions_of_prometheus(self) -> None:
         for metric in METRICS:

@@ -84,9 +84,9 @@ class ClusterCollector(Collector):
         nodes = {} if is_stale else _labelled_nodes(statuses)
         led_shards: Series = {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()}
         yield series_by_labels(defined.LED_SHARDS, led_shards)
-        yield from self._reading_metrics(nodes)
+        yield from self._reading_metrics(nodes, statuses)
 
-    def _reading_metrics(self, nodes: Mapping[int, _NodeLabels]) -> Iterator[Family]:
+    def _reading_metrics(self, nodes: Mapping[int, _NodeLabels], statuses: Statuses) -> Iterator[Family]:
         """Yield what each of ``nodes`` has measured recently: its fsyncs, its requests and its disk."""
         timeline = self.folds.timeline
         # This makes the values of the current second readable.
@@ -95,9 +95,11 @@ class ClusterCollector(Collector):
         recent = {labels: _recent_values(timeline, node, now_ms) for node, labels in nodes.items()}
         readings = {labels: reading for labels, (reading, _) in recent.items()}
         yield series_by_labels(defined.FSYNC, _fsync_durations_s(readings))
-        yield series_by_labels(defined.REQUESTS, _request_rates(readings))
-        yield series_by_labels(defined.OPERATIONS, _operation_rates(readings))
-        yield series_by_labels(defined.REQUEST_DURATION, _mean_request_durations_s(readings))
+        # Other nodes have taken over the requests of one that is down, so a sum would have them twice.
+        serving = {labels: readings[labels] for node, labels in nodes.items() if not statuses.nodes[node].is_down}
+        yield series_by_labels(defined.REQUESTS, _request_rates(serving))
+        yield series_by_labels(defined.OPERATIONS, _operation_rates(serving))
+        yield series_by_labels(defined.REQUEST_DURATION, _mean_request_durations_s(serving))
         spaces = {labels: report.space for labels, (_, report) in recent.items() if report.space}
         probes_ms = {labels: report.probe_ms for labels, (_, report) in recent.items() if report.probe_ms is not None}
         yield series_by_labels(defined.DISK_FREE, {labels: free for labels, (free, _, _) in spaces.items()})

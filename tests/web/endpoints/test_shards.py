@@ -167,11 +167,46 @@ class LoadTests(SynchronousTestCase):
             self.serve(14, {2: 400, 3: 0})
             self.assertTrueLoad()
 
-    def test_the_dead_leader_keeps_its_rate_of_writes(self) -> None:
+    def test_a_leader_that_is_only_disconnected_keeps_its_rate_of_writes(self) -> None:
         self.fail_over()
         self.serve(30, {2: 400, 3: 0})
         [shard] = self.cluster.served().json("/api/shards")["shards"]
         self.assertEqual(shard["replicas"][0]["writes_per_s"], 40)
+
+    def shard(self, query: str = "") -> Any:
+        [shard] = self.cluster.served().json(f"/api/shards?{query}")["shards"]
+        return shard
+
+    def replica_rates(self, query: str = "") -> list[tuple[float | None, float | None]]:
+        return [(each["reads_per_s"], each["writes_per_s"]) for each in self.shard(query)["replicas"]]
+
+    def test_a_dead_leader_has_no_rates_but_its_shard_and_its_past_keep_them(self) -> None:
+        self.fail_over()
+        before_ms = self.cluster.now_ms - 1_000
+        self.cluster.report("Confirm", [1], by=[2, 3])
+        self.serve(14, {2: 400, 3: 0})
+        self.assertEqual(self.cluster.verdicts()[1], "dead")
+        self.assertEqual(self.replica_rates()[0], (None, None))
+        self.assertTrueLoad()
+        self.assertEqual(self.replica_rates(f"at={before_ms}")[0], (400, 40))
+
+    def test_a_shard_without_a_majority_has_no_writes_and_only_the_reads_of_its_survivor(self) -> None:
+        self.serve(20, {1: 400, 2: 0, 3: 0})
+        self.cluster.kill(1, 2)
+        self.cluster.wait(2)
+        shard = self.shard()
+        self.assertEqual((shard["writes"], shard["reads_per_s"], shard["writes_per_s"]), ("no", 0, 0))
+        self.assertEqual(self.replica_rates(), [(None, None), (None, None), (0, 0)])
+
+    def test_a_shard_whose_nodes_have_all_left_has_no_rates(self) -> None:
+        self.serve(20, {1: 400, 2: 0, 3: 0})
+        self.cluster.leave(1, 2, 3)
+        self.assertEqual([self.shard()[name] for name in ("reads_per_s", "writes_per_s")], [None, None])
+
+    def test_the_second_before_the_first_report_of_a_node_is_not_counted(self) -> None:
+        self.cluster.wait(0.9)
+        self.serve(3, {1: 400, 2: 0, 3: 0})
+        self.assertEqual(self.replica_rates()[0], (400, 40))
 
     def test_reads_count_once_if_the_first_leader_returns_and_leads_again(self) -> None:
         self.fail_over()

@@ -6,7 +6,7 @@ windows of the log.
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Set
+from collections.abc import Collection, Iterable, Iterator, Set
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -18,6 +18,7 @@ from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
 from vizd.events.json_layout import duration_of, fsync_tail_slice
 from vizd.state.coverage import COMPLETE, DISCONNECTED, Coverage
+from vizd.state.rounding import divide_up
 
 __all__ = ["ShardStorage", "ShardTable"]
 
@@ -25,6 +26,8 @@ _ELECTIONS_MS = 3_600_000
 """The elections of a shard are counted over this time: the last hour."""
 _STORAGE_TYPES = ("Wal", "Compaction", "Lsm", "SlotHeat")
 """The types of events that show that a node reports the storage of a shard."""
+_REPORT_INTERVAL_MS = 1_000
+"""A node reports the operations of a replica after each such time."""
 
 
 @dataclass(slots=True)
@@ -125,7 +128,10 @@ class ShardStorage:
         """Return the indexes of the span's whole seconds in which the events of a node are complete and not late."""
         if node not in self._counted_seconds:
             statuses = self._coverage.step_statuses(node, self.from_ms, 1_000, (self.to_ms - self.from_ms) // 1_000)
-            complete = {index for index, status in enumerate(statuses) if status == COMPLETE}
+            # A new node sends its first report only after an interval, so its earlier seconds would count as 0.
+            reporting_ms = (self._coverage.first_seen_ms(node) or 0) + _REPORT_INTERVAL_MS
+            first_index = divide_up(reporting_ms - self.from_ms, 1_000)
+            complete = {index for index, status in enumerate(statuses) if status == COMPLETE and index >= first_index}
             self._counted_seconds[node] = complete - self._coverage.late_steps(node, self.from_ms, self.to_ms, 1_000)
             absent = {index for index, status in enumerate(statuses) if status == DISCONNECTED}
             self._absent_seconds[node] = absent
@@ -220,22 +226,37 @@ class ShardTable:
             yield self._row(self._shards[shard], storage)
 
     def _row(self, status: ShardStatus, storage: ShardStorage) -> dict[str, Any]:
-        measured = storage.replicas.get(status.shard, {})
-        served_seconds = self._seconds_served_by_others(status, storage)
-        replicas = [self._replica_fields(node, measured, storage, served_seconds) for node in status.replicas]
-        known_reads = [replica["reads_per_s"] for replica in replicas if replica["reads_per_s"] is not None]
+        reads_per_s = self._reads_per_s(status, storage)
+        replicas = [self._replica_fields(node, status, storage, reads_per_s[node]) for node in status.replicas]
         known_stalls = [replica["stalls"] for replica in replicas if replica["stalls"] is not None]
         stalls = sum(known_stalls) if known_stalls else None
+        writes_per_s = _highest(replica["writes_per_s"] for replica in replicas)
+        # The rates are means of the span. So the reads that another replica has taken over from one that is down are
+        # complete only with those before the failover.
+        has_failed_over = status.writes != "no" and status.shard in self._with_new_leader
+        known_reads = [
+            rate for node, rate in reads_per_s.items() if rate and (has_failed_over or not self._is_down(node))
+        ]
         return status_fields(status) | {
             "elections": self._elections[status.shard],
             "fsync_p99_ms": _highest(replica["fsync_p99_ms"] for replica in replicas),
             "stalls": stalls,
             "heat": _highest(replica["heat"] for replica in replicas),
             # One replica serves a read, but each of them applies a write.
-            "reads_per_s": round(sum(known_reads), 2) if known_reads else None,
-            "writes_per_s": _highest(replica["writes_per_s"] for replica in replicas),
+            "reads_per_s": None if writes_per_s is None else round(sum(known_reads, 0.0), 2),
+            "writes_per_s": writes_per_s,
             "replicas": replicas,
         }
+
+    def _is_down(self, node: int) -> bool:
+        return node in self._nodes and self._nodes[node].is_down
+
+    def _reads_per_s(self, status: ShardStatus, storage: ShardStorage) -> dict[int, float | None]:
+        """Return the mean rate of reads of each replica in the span, also of those that are down by now."""
+        measured = storage.replicas.get(status.shard, {})
+        served_seconds = self._seconds_served_by_others(status, storage)
+        reads = {node: measured[node].reads if node in measured else 0 for node in status.replicas}
+        return {node: storage.rate(node, count, zero_if_absent=served_seconds) for node, count in reads.items()}
 
     def _seconds_served_by_others(self, status: ShardStatus, storage: ShardStorage) -> set[int]:
         """Return the seconds in which the other replicas of a row have counted the reads of any absent one."""
@@ -249,12 +270,16 @@ class ShardTable:
         return storage.seconds_counted_by(status.replicas)
 
     def _replica_fields(
-        self, node: int, measured: Mapping[int, _Replica], storage: ShardStorage, served_seconds: Set[int]
+        self, node: int, shard: ShardStatus, storage: ShardStorage, reads_per_s: float | None
     ) -> dict[str, Any]:
+        measured = storage.replicas.get(shard.shard, {})
         replica = measured.get(node, _Replica())
-        fields = {"node": node, **replica.fields()}
-        fields["reads_per_s"] = storage.rate(node, replica.reads, zero_if_absent=served_seconds)
-        fields["writes_per_s"] = storage.rate(node, replica.writes)
+        fields = {"node": node, **replica.fields(), "reads_per_s": None, "writes_per_s": None}
+        if not self._is_down(node):
+            fields["reads_per_s"] = reads_per_s
+            # The writes in the span are from before the shard has stopped.
+            writes = 0 if shard.writes == "no" else replica.writes
+            fields["writes_per_s"] = storage.rate(node, writes)
         status = self._nodes.get(node)
         would_report = status is not None and status.stream == TALKING and not status.watched
         # The lack of events means "no stalls" only if the node would have reported them.

@@ -140,6 +140,11 @@ class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
         """Equal for all statuses of this node, and for no other status."""
         return "node", self.node
 
+    @property
+    def is_down(self) -> bool:
+        """Whether it serves no client. A node that only sends no data may, and so may one that has just left."""
+        return self.verdict in (UNREACHABLE, DEAD, LEFT) and self.stream != TALKING
+
 
 class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
     """The status of a shard. Clients receive all fields."""

@@ -48,8 +48,12 @@ def _schema() -> Schema:
         "fsync_p99_ms": with_description(nullable(COUNT), "p99 of the fsyncs, in milliseconds; null: none in the span"),
         "stalls": with_description(nullable(COUNT), "`L0Stall` events; null: nothing is known about the storage"),
         "heat": with_description(nullable(NUMBER), "the highest `SlotHeat`; null: none in the span"),
-        "reads_per_s": with_description(nullable(NUMBER), "of a shard: the sum of its replicas; null: not counted"),
-        "writes_per_s": with_description(nullable(NUMBER), "of a shard: its highest replica; null: not counted"),
+        "reads_per_s": with_description(
+            nullable(NUMBER), "of a shard: that of all replicas; null: not counted, or down"
+        ),
+        "writes_per_s": with_description(
+            nullable(NUMBER), "of a shard: its highest replica; null: not counted, or down"
+        ),
     }
     pressure = with_description(nullable(NUMBER), "the highest write pressure; null: none in the span")
     replicas = array(object_with({"node": U32, **measured, "pressure": pressure}))
