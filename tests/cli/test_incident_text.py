@@ -3,7 +3,7 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.incident_maps import START_MS, incident, step
-from vizd.cli.incident_text import DETAIL_INDENT, FollowedIncidents, detail_lines, title_line
+from vizd.cli.incident_text import DETAIL_INDENT, detail_lines, new_detail_lines, title_line
 
 
 class TitleTests(SynchronousTestCase):
@@ -71,38 +71,26 @@ class DetailTests(SynchronousTestCase):
         self.assertEqual(detail_lines(later), ["  2023-11-15T22:13:20.123Z  Node 2 is back."])
 
 
-class FollowedTests(SynchronousTestCase):
-    def setUp(self) -> None:
-        self.followed = FollowedIncidents()
-
+class NewLinesTests(SynchronousTestCase):
     def test_each_line_is_new_only_once(self) -> None:
         first, second = step("Node 2 stopped."), step("Node 2 is back.", 9_000)
-        self.assertEqual(self.followed.update(incident(steps=[first])), ["  22:13:20.123  Node 2 stopped."])
-        self.assertIsNone(self.followed.update(incident(steps=[first], findings=["another"])))
-        self.assertEqual(self.followed.update(incident(steps=[first, second])), ["  22:13:29.123  Node 2 is back."])
+        before = incident(steps=[first])
+        self.assertEqual(new_detail_lines(before, None), ["  22:13:20.123  Node 2 stopped."])
+        self.assertIsNone(new_detail_lines(incident(steps=[first], findings=["another"]), before))
+        self.assertEqual(new_detail_lines(incident(steps=[first, second]), before), ["  22:13:29.123  Node 2 is back."])
 
     def test_the_impact_is_printed_once_at_the_end(self) -> None:
-        self.followed.update(incident())
         impact = {"shards": 1, "no_writes_ms": 4_000, "may_have_lost_data": False}
-        self.assertIsNone(self.followed.update(incident(impact=impact)))
+        self.assertIsNone(new_detail_lines(incident(impact=impact), incident()))
         ended = incident(impact=impact, open=False, to_ms=START_MS + 4_000)
-        self.assertEqual(self.followed.update(ended), ["  impact        1 shard took no writes for 4 s."])
+        lines = new_detail_lines(ended, incident(impact=impact))
+        self.assertEqual(lines, ["  impact        1 shard took no writes for 4 s."])
 
     def test_a_new_title_is_a_change_without_new_lines(self) -> None:
-        self.followed.update(incident())
-        self.assertEqual(self.followed.update(incident(rest="Shard 3 has a new leader.")), [])
+        self.assertEqual(new_detail_lines(incident(rest="Shard 3 has a new leader."), incident()), [])
 
-    def test_the_end_is_a_change_and_the_incident_is_not_followed_any_more(self) -> None:
-        self.followed.update(incident())
-        self.assertEqual(self.followed.open_ids, {"node-dead.node-2.7"})
-        self.assertEqual(self.followed.update(incident(open=False, to_ms=START_MS + 1)), [])
-        self.assertEqual(self.followed.open_ids, set())
-
-    def test_the_number_of_followed_incidents_is_limited(self) -> None:
-        for number in range(FollowedIncidents.MAX_FOLLOWED + 5):
-            self.followed.update(incident(id=str(number)))
-        self.assertEqual(len(self.followed.open_ids), FollowedIncidents.MAX_FOLLOWED)
-        self.assertNotIn("4", self.followed.open_ids)
+    def test_the_end_is_a_change(self) -> None:
+        self.assertEqual(new_detail_lines(incident(open=False, to_ms=START_MS + 1), incident()), [])
 
 
 class AdviceTests(SynchronousTestCase):

@@ -8,7 +8,7 @@ import re
 import shutil
 import signal
 import subprocess
-from contextlib import redirect_stderr, redirect_stdout
+from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
 
@@ -26,12 +26,9 @@ from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.tokens import both_ports, token_named
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
-from vizd.cli.commands import incidents, tail
+from vizd.cli.commands import tail
 from vizd.cli.filters import FilterOptions
-from vizd.cli.incident_text import FollowedIncidents
 from vizd.cli.options import CommonOptions
-from vizd.cli.output import Output
-from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
 from vizd.incident_file.writer import IncidentWriter
@@ -554,7 +551,7 @@ class RareAnswerTests(VizctlCase):
         writer.end()
         file = Path(self.mktemp())
         _, messages = self.run_with(ScriptedDaemon(self, export=[answer.getvalue()]), "export", str(file))
-        self.assertIn("missing, because the daemon no longer had", messages[1])
+        self.assertIn("the file lists 1 gap", messages[1])
         with file.open("rb") as source:
             content = read_content(source)
         self.assertEqual((content.keys, content.events, content.gaps), (1, 1, 1))
@@ -562,7 +559,9 @@ class RareAnswerTests(VizctlCase):
     def test_an_incomplete_file_of_an_incident_is_not_kept(self) -> None:
         file = Path(self.mktemp())
         recorded = Path(__file__).parent.parent / "incident_file" / "node-crash.viz"
-        daemon = ScriptedDaemon(self, file=[recorded.read_bytes()[:1_000]])
+        daemon = ScriptedDaemon(
+            self, x=[{"incident": incident_map(), "parts": []}], file=[recorded.read_bytes()[:1_000]]
+        )
         self.assertIn("not complete", self.trouble("--url", daemon.url, "export", "--incident", "x", str(file)))
         self.assertEqual(list(file.parent.glob(f"{file.name}*")), [])
 
@@ -592,19 +591,6 @@ class RareAnswerTests(VizctlCase):
         lines, _ = self.run_with(daemon, "findings", "--follow", "--json", status=1)
         printed = [(finding["id"], finding["open"]) for finding in map(json.loads, lines)]
         self.assertEqual(printed, [("lasting", True), ("ending", True), ("ending", False)])
-
-    def test_incidents_with_follow_warns_if_it_cannot_ask_which_incidents_have_ended(self) -> None:
-        daemon = ScriptedDaemon(self, incidents=[503])
-        followed = FollowedIncidents()
-        followed.update(incident_map())
-
-        async def reconnect() -> None:
-            async with Api(daemon.url) as api:
-                await incidents._print_missed_ends(Output(is_json=False), api, followed)
-
-        with redirect_stderr(io.StringIO()) as messages:
-            asyncio.run(reconnect())
-        self.assertRegex(messages.getvalue(), "warning: incidents may have ended .*status 503")
 
     def test_top_ends_with_the_error_of_its_stream(self) -> None:
         daemon = ScriptedDaemon(self, ["no message"])

@@ -1,11 +1,11 @@
 """Incidents as text: one line with what happened, and the steps, effects and advice below it.
 
-For ``incidents --follow``, ``FollowedIncidents`` picks the lines that are new. The sentence about a silence is here,
+For ``incidents --follow``, ``new_detail_lines`` picks the lines that are new. The sentence about a silence is here,
 too, because it is printed with the incidents.
 """
 
 from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from typing import Any
 
 from vizd.cli.text import join_sentences
 from vizd.cli.times import DATE, TIME_OF_DAY
@@ -15,12 +15,13 @@ from vizd.util.time_units import two_units_text
 
 __all__ = [
     "DETAIL_INDENT",
+    "END_UNKNOWN_TEXT",
     "SEVERITY_WIDTH",
-    "FollowedIncidents",
     "detail_lines",
     "impact_texts",
     "is_over",
     "is_shell_command",
+    "new_detail_lines",
     "silence_text",
     "title_line",
 ]
@@ -32,6 +33,8 @@ _LABEL_WIDTH = len("12:34:56.789")
 _LABEL_MARGIN = "  "
 DETAIL_INDENT = len(_LABEL_MARGIN) + _LABEL_WIDTH + len(_LABEL_MARGIN)
 """Where the text starts in each of ``detail_lines``."""
+END_UNKNOWN_TEXT = "end not known: the daemon no longer has it"
+"""The last state of a followed incident or finding that has vanished while there was no connection."""
 _PROMPT = "$ "
 """Precedes a command in the advice."""
 
@@ -52,6 +55,8 @@ def title_line(incident: Incident, now_ms: int) -> str:
 
 
 def _state_text(incident: Incident, now_ms: int) -> str:
+    if "end_unknown" in incident:
+        return END_UNKNOWN_TEXT
     if incident["part_of"] is not None:
         return f"now a part of {incident['part_of']}"
     # An incident stays open for a while after its problems have ended. Its duration must not seem to grow then.
@@ -125,53 +130,24 @@ def silence_text(silence: Mapping[str, Any]) -> str:
     return f"{subject} are silenced until {until}Z{reason}."
 
 
-class _Version(NamedTuple):
-    """The title and the detail lines of one version of an incident."""
+def new_detail_lines(incident: Incident, previous: Incident | None) -> list[str] | None:
+    """Return the detail lines that the previous version of an incident did not have.
 
-    title: str = ""
-    lines: tuple[str, ...] = ()
-
-
-class FollowedIncidents:
-    """Remembers the open incidents of ``incidents --follow``, so that each of their lines is printed only once.
-
-    :cvar MAX_FOLLOWED: bounds the memory; a real daemon has fewer open incidents. Beyond this number, the incident that
-        has not changed for the longest time is forgotten, so its next version is printed as a whole.
+    The list is empty if only the title has changed. ``None`` means that there is nothing to print.
     """
+    title, lines = _compared_lines(incident)
+    if previous is None:
+        return lines
+    previous_title, previous_lines = _compared_lines(previous)
+    added_lines = [line for line in lines if line not in previous_lines]
+    if not added_lines and title == previous_title:
+        return None
+    return added_lines
 
-    MAX_FOLLOWED = 1_000
 
-    def __init__(self) -> None:
-        self._printed: dict[str, _Version] = {}
-        """The last version of each open incident by its id, in the order in which these versions have arrived."""
-
-    @property
-    def open_ids(self) -> set[str]:
-        """The ids of the followed incidents."""
-        return set(self._printed)
-
-    def update(self, incident: Incident) -> list[str] | None:
-        """Store the next version of an incident, and return the detail lines that the last version did not have.
-
-        The list is empty if only the title has changed. ``None`` means that there is nothing to print.
-        """
-        # The time without writes grows with each version, so the impact is printed only when the incident has ended.
-        if incident["open"]:
-            incident = {**incident, "impact": None}
-        # The duration in the title grows, too, so titles are compared as if no time had passed.
-        title = title_line(incident, now_ms=incident["from_ms"])
-        version = _Version(title, tuple(detail_lines(incident)))
-        # An ended incident is forgotten. An open one is inserted again, which moves it to the end of the order.
-        previous = self._printed.pop(incident["id"], _Version())
-        if incident["open"]:
-            self._remember(incident["id"], version)
-        added_lines = [line for line in version.lines if line not in previous.lines]
-        if not added_lines and version.title == previous.title:
-            return None
-        return added_lines
-
-    def _remember(self, incident_id: str, version: _Version) -> None:
-        self._printed[incident_id] = version
-        if len(self._printed) > self.MAX_FOLLOWED:
-            stalest_id = next(iter(self._printed))
-            del self._printed[stalest_id]
+def _compared_lines(incident: Incident) -> tuple[str, list[str]]:
+    """Return the title and the detail lines of a version, without what changes only because time passes."""
+    # The time without writes grows with each version, so the impact is printed only when the incident has ended.
+    if incident["open"]:
+        incident = {**incident, "impact": None}
+    return title_line(incident, now_ms=incident["from_ms"]), detail_lines(incident)

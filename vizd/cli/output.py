@@ -16,6 +16,7 @@ from rich.console import Console
 
 from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text_with_reporter, subject_text, with_known_nodes
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH, is_shell_command
+from vizd.cli.missing_text import lost_text, unrecorded_text
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
 from vizd.cli.table_text import list_lines, next_steps, wrapped_rows
 from vizd.cli.text import wrap
@@ -191,6 +192,16 @@ class Output:
         if "complete_from_ms" in answer:
             since = time_text(answer["complete_from_ms"])
             self.print_warning(f"there were more changes than the daemon keeps: some data before {since} is missing")
+
+    def warn_if_unrecorded(self, answer: Mapping[str, Any]) -> None:
+        """Warn if the answer is about times of which the daemon has no record."""
+        if periods := answer.get("unrecorded"):
+            self.print_warning(unrecorded_text(periods))
+
+    def warn_if_lost(self, totals: Mapping[str, Any]) -> None:
+        """Warn if the totals of a history say that nodes have lost events."""
+        if losses := totals.get("lost"):
+            self.print_warning(lost_text(losses, self.node_name))
 
     def warn_if_stale(self, answer: Mapping[str, Any]) -> None:
         """Warn if the answer says that the daemon stores no new events. Call it before the answer is printed."""

@@ -144,14 +144,19 @@ class Api:
         # Here and below, answers are not validated, so that the additional fields of a newer daemon are kept.
         return cast(Incidents, answer)
 
-    def incident_file(self, incident_id: str) -> AsyncGenerator[bytes, None]:
+    async def incident(self, incident_id: str) -> dict[str, Any]:
+        """Return ``/api/incidents/ID``: an incident, even a merged or archived one, and its parts in the archive."""
+        return await self._http.get_map(_incident_path(incident_id), {})
+
+    def incident_file(self, incident_id: str, *, part: str | None = None) -> AsyncGenerator[bytes, None]:
         """Yield the incident file of one incident in pieces, as they arrive. ``vizctl replay`` can read it.
 
         A caller that may stop early has to close the generator, for example with ``contextlib.aclosing``.
 
         :param incident_id: the ``id`` of the incident.
+        :param part: one of its parts in the archive, such as ``begin``.
         """
-        return self._http.get_pieces(f"{_incident_path(incident_id)}/file", {})
+        return self._http.get_pieces(f"{_incident_path(incident_id)}/file", {"part": part})
 
     def export_file(self, *, from_ms: int | None = None, to_ms: int | None = None) -> AsyncGenerator[bytes, None]:
         """Yield the incident file of a time range in pieces, as ``incident_file`` does."""

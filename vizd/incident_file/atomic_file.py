@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
-__all__ = ["new_file"]
+__all__ = ["check_target", "new_file"]
 
 
 @contextmanager
@@ -25,7 +25,7 @@ def new_file(path: Path, may_replace: bool = False) -> Iterator[BinaryIO]:
     :raises OSError: the file cannot be written, or ``path`` is not a regular file.
     """
     path = path.resolve()
-    _check_target(path, may_replace)
+    check_target(path, may_replace)
     temporary_path = path.with_name(f".{path.name}.{secrets.token_hex(4)}.part")
     mode = _temporary_mode(path)
     try:
@@ -35,7 +35,7 @@ def new_file(path: Path, may_replace: bool = False) -> Iterator[BinaryIO]:
             _copy_permissions(path, file.fileno())
             os.fsync(file.fileno())
         # Another program may have created the file in the meantime.
-        _check_target(path, may_replace)
+        check_target(path, may_replace)
         temporary_path.replace(path)
     except BaseException:
         temporary_path.unlink(missing_ok=True)
@@ -69,7 +69,8 @@ def _copy_permissions(path: Path, descriptor: int) -> None:
         os.fchown(descriptor, replaced.st_uid, -1)
 
 
-def _check_target(path: Path, may_replace: bool) -> None:
+def check_target(path: Path, may_replace: bool) -> None:
+    """Raise the error of ``new_file`` if it would refuse this path because of what is there."""
     if not path.exists():
         return
     if not path.is_file():

@@ -39,13 +39,15 @@ async def export(
     return await _receive(api, api.export_file(from_ms=from_ms, to_ms=to_ms), file, progress, to_ms)
 
 
-async def download(api: Api, incident_id: str, file: Writable, progress: Progress = _show_no_progress) -> Exported:
-    """Write the file of an incident to ``file``, and check that it is complete.
+async def download(
+    api: Api, incident_id: str, file: Writable, progress: Progress = _show_no_progress, *, part: str | None = None
+) -> Exported:
+    """Write the file of an incident, or of one of its parts in the archive, and check that it is complete.
 
     :raises DaemonError: the request failed, there is no such incident, or the file is not complete.
     :raises OSError: the file cannot be written.
     """
-    return await _receive(api, api.incident_file(incident_id), file, progress)
+    return await _receive(api, api.incident_file(incident_id, part=part), file, progress)
 
 
 async def _receive(

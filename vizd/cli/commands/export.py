@@ -2,12 +2,13 @@
 
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any, BinaryIO, NamedTuple
 
+from vizd.cli.export_parts import part_file_name, select_files
 from vizd.cli.lookup import daemon_now_ms, resolve_span
 from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
@@ -17,9 +18,10 @@ from vizd.cli.spooled_pipe import SpooledPipe
 from vizd.cli.text import file_name_text, quantity_text
 from vizd.cli.times import Time
 from vizd.client.api import Api
+from vizd.client.errors import DaemonError
 from vizd.client.timestamps import time_text
-from vizd.incident_file.atomic_file import new_file
-from vizd.incident_file.content import Exported
+from vizd.incident_file.atomic_file import check_target, new_file
+from vizd.incident_file.content import Exported, Progress
 from vizd.incident_file.export import download, export
 
 __all__ = ["export_file", "is_standard_output"]
@@ -47,36 +49,93 @@ class _Destination:
             await self._file.drain()
 
 
+class _Saved(NamedTuple):
+    """A file that has been written."""
+
+    exported: Exported
+    size_bytes: int
+
+    def fields(self) -> dict[str, Any]:
+        return asdict(self.exported) | {"bytes": self.size_bytes}
+
+
 async def export_file(
-    options: CommonOptions, name: str, *, start: Time | None, end: Time | None, incident_id: str | None, force: bool
+    options: CommonOptions,
+    name: str,
+    *,
+    start: Time | None,
+    end: Time | None,
+    incident_id: str | None,
+    part: str | None,
+    force: bool,
 ) -> None:
-    """Export a time span or an incident, and print the result. Exit if the file cannot be written.
+    """Export a time span or an incident, and print the result. Exit if a file cannot be written.
 
     :param name: the file to write; ``-`` is standard output.
     :param incident_id: export this incident; ``None``: the span from ``start`` to ``end``.
-    :param force: replace an existing file.
+    :param part: only this part of the incident.
+    :param force: replace existing files.
     :raises DaemonError: a request has failed, or the daemon has nothing to export.
     :raises ValueError: an option is invalid.
     """
+    other_parts: list[str] = []
     with _open_destination(name, force) as destination, progress_bar() as update_bar:
         async with options.api() as api:
             from_ms, to_ms = await resolve_span(api, start, end)
-            bar_end_ms = await _end_of_bar_ms(api, to_ms)
-
-            def show_progress(at_ms: int, start_ms: int) -> None:
-                destination.reached_ms = at_ms
-                update_bar(at_ms, start_ms, bar_end_ms)
-
+            show_progress = _progress_of(destination, update_bar, await _end_of_bar_ms(api, to_ms))
             if incident_id is None:
                 exported = await export(api, destination, from_ms=from_ms, to_ms=to_ms, progress=show_progress)
             else:
-                exported = await download(api, incident_id, destination, show_progress)
+                main_part, other_parts = await select_files(api, incident_id, part, is_stream=_is_stream(name))
+                # Before the first file is written, so that a name that is taken changes nothing.
+                for other_part in other_parts:
+                    check_target(Path(part_file_name(name, other_part)), force)
+                exported = await download(api, incident_id, destination, show_progress, part=main_part)
         await destination.drain()
     output = Output(options.is_json)
-    _print_result(output, exported, destination.size_bytes)
+    saved = _Saved(exported, destination.size_bytes)
+    _print_content(output, saved)
     if exported.pending_from_ms is not None:
         end_text = time_text(exported.pending_from_ms)
         output.print_warning(f"the file ends at {end_text}, because the rest is not final: export it again later")
+
+    saved_parts = []
+    if incident_id is not None and other_parts:
+        saved_parts = await _save_parts(options, output, incident_id, other_parts, beside=name, force=force)
+    if output.is_json:
+        output.print_json(saved.fields() | {"parts": saved_parts})
+    if len(saved_parts) < len(other_parts):
+        exit_with_error("some parts of the incident are not saved")
+
+
+def _progress_of(destination: _Destination, update_bar: Callable[[int, int, int], None], bar_end_ms: int) -> Progress:
+    def show_progress(at_ms: int, start_ms: int) -> None:
+        destination.reached_ms = at_ms
+        update_bar(at_ms, start_ms, bar_end_ms)
+
+    return show_progress
+
+
+async def _save_parts(
+    options: CommonOptions, output: Output, incident_id: str, parts: list[str], *, beside: str, force: bool
+) -> list[dict[str, Any]]:
+    """Save parts of an incident, and return the fields of each. Warn about those that the daemon can't send."""
+    output.print_message("the log has deleted the start of the incident, so the archive's other parts follow")
+    saved_parts = []
+    async with options.api() as api:
+        for part in parts:
+            name = part_file_name(beside, part)
+            try:
+                with _open_destination(name, force) as destination:
+                    exported = await download(api, incident_id, destination, part=part)
+            except DaemonError as error:
+                # The other parts may be all that is left of the incident.
+                output.print_warning(f"the part {part} is not saved: {error}")
+                continue
+            saved = _Saved(exported, destination.size_bytes)
+            _print_content(output, saved, prefix=f"{file_name_text(name)}: ")
+            saved_parts.append({"part": part, "file": name} | saved.fields())
+    return saved_parts
 
 
 async def _end_of_bar_ms(api: Api, to_ms: int | None) -> int:
@@ -157,18 +216,14 @@ def _write_error_text(name: str, error: OSError, reached_ms: int, *, is_deleted:
     return text
 
 
-def _print_result(output: Output, exported: Exported, size_bytes: int) -> None:
-    if output.is_json:
-        output.print_json(asdict(exported) | {"bytes": size_bytes})
-        return
+def _print_content(output: Output, saved: _Saved, prefix: str = "") -> None:
+    exported = saved.exported
     output.print_message(
-        f"{quantity_text(exported.events, 'event')} in {quantity_text(exported.windows, 'window')} "
+        f"{prefix}{quantity_text(exported.events, 'event')} in {quantity_text(exported.windows, 'window')} "
         f"from {time_text(exported.from_ms)} to {time_text(exported.to_ms)}, "
-        f"{quantity_text(exported.keys, 'key')} in the state before; {size_bytes:,} bytes"
+        f"{quantity_text(exported.keys, 'key')} in the state before; {saved.size_bytes:,} bytes"
     )
-    if exported.gaps == 1:
-        output.print_message("1 part is missing, because the daemon no longer had it; the file lists it")
-    elif exported.gaps:
+    if exported.gaps:
         output.print_message(
-            f"{exported.gaps} parts are missing, because the daemon no longer had them; the file lists them"
+            f"{prefix}the file lists {quantity_text(exported.gaps, 'gap')}, where the log lacked events"
         )

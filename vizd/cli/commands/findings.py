@@ -3,19 +3,18 @@
 Unlike ``incidents``, it does not group the problems that belong together.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 import click
 import msgspec
 
-from vizd.cli.incident_text import SEVERITY_WIDTH
+from vizd.cli.followed_problems import FollowedProblems, Problem
+from vizd.cli.incident_text import END_UNKNOWN_TEXT, SEVERITY_WIDTH
 from vizd.cli.lookup import daemon_now_ms
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.client.api import Api
-from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected, Disconnected, FindingUpdate
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import time_text
@@ -53,53 +52,44 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
 
 async def _follow_findings(options: CommonOptions, output: Output) -> None:
     """Print the open findings, and then each one that opens, changes or closes."""
-    followed = _FollowedFindings(output)
     async with options.api() as api:
         # The answer is not used. The request only checks the address and the token before the stream is opened.
         await api.insight()
+        followed = _FollowedFindings(output, api)
         async with options.subscriber(Subscription(state="none", findings=True)) as stream:
             # The events are not needed. A paused stream leaves them out, and still sends findings.
             await stream.pause()
             async for message in stream:
                 match message:
                     case FindingUpdate():
-                        followed.print_if_changed(msgspec.structs.asdict(message))
+                        followed.receive(_as_problem(msgspec.structs.asdict(message)))
                     case Connected():
-                        output.clock.set_from(message)
-                        await followed.print_missed_ends(api)
+                        await followed.connected(message)
                     case Disconnected():
-                        output.print_disconnected(message)
+                        followed.disconnected(message)
 
 
-class _FollowedFindings:
-    """Prints each version of a finding once, although each new connection sends the open findings again."""
+def _as_problem(finding: Mapping[str, Any]) -> Problem:
+    to_ms = None if finding["open"] else finding["last_ms"]
+    return Problem(finding["id"], finding["first_ms"], to_ms, finding)
 
-    def __init__(self, output: Output) -> None:
-        self._output = output
-        self._open: dict[str, Mapping[str, Any]] = {}
-        """The last printed version of each open finding, by id."""
 
-    def print_if_changed(self, finding: Mapping[str, Any]) -> None:
-        """Print a version of a finding, unless it is the one that was printed last."""
-        printed = self._open.pop(finding["id"], None)
-        if finding["open"]:
-            self._open[finding["id"]] = finding
-        if finding != printed:
-            _print_finding(self._output, finding)
+class _FollowedFindings(FollowedProblems):
+    NOUN = "findings"
 
-    async def print_missed_ends(self, api: Api) -> None:
-        """Print the open findings that have closed while there was no connection. Warn if the request fails."""
-        if not self._open:
-            return
-        try:
-            answer = await api.insight()
-        except DaemonError as error:
-            # The stream may still work, so the command continues.
-            self._output.print_warning(f"findings may have closed while there was no connection: {error}")
-            return
-        for finding in answer["findings"]:
-            if finding["id"] in self._open and not finding["open"]:
-                self.print_if_changed(finding)
+    def print_version(self, problem: Problem, previous: Problem | None) -> None:
+        """Print each version once, although each new connection sends the open findings again."""
+        if problem != previous:
+            _print_finding(self._output, problem.fields)
+
+    def print_unknown_end(self, problem: Problem, seen_ms: int) -> None:
+        _print_finding(self._output, {**problem.fields, "open": False, "last_ms": seen_ms, "end_unknown": True})
+
+    async def request_problems(self, from_ms: int, open_ids: Iterable[str]) -> tuple[list[Problem], Mapping[str, Any]]:
+        answer = await self._api.insight()
+        # Like the findings, the coverage reaches back as far as the log. Only it takes a range.
+        coverage = await self._api.coverage(from_ms=from_ms)
+        return [_as_problem(finding) for finding in answer["findings"]], coverage
 
 
 def _print_finding(output: Output, finding: Mapping[str, Any]) -> None:
@@ -117,6 +107,8 @@ def _finding_line(finding: Mapping[str, Any], now_ms: int) -> str:
     start = time_text(finding["first_ms"])
     if finding["open"]:
         times = f"for {two_units_text(now_ms - finding['first_ms'])}, since {start}"
+    elif "end_unknown" in finding:
+        times = f"since {start}, {END_UNKNOWN_TEXT}"
     else:
         times = f"closed, from {start} to {time_text(finding['last_ms'])}"
     return f"{severity}{finding['detail']}{caveat} [{finding['rule']}, {times}]"

@@ -31,17 +31,29 @@ _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
 )
 @click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [newest stored]")
 @click.option("--incident", "incident_id", metavar="ID", help="the time span of this incident; see vizctl incidents")
-@click.option("--force", is_flag=True, help="replace an existing file")
+@click.option("--part", metavar="PART", help="only this part of the incident in the archive: begin, outage-1, .., end")
+@click.option("--force", is_flag=True, help="replace existing files")
 @with_common_options
 def export(
-    options: CommonOptions, file: str, start: Time | None, end: Time | None, incident_id: str | None, force: bool
+    options: CommonOptions,
+    file: str,
+    start: Time | None,
+    end: Time | None,
+    incident_id: str | None,
+    part: str | None,
+    force: bool,
 ) -> None:
-    """Write a time span with its events and verdicts to FILE; - is standard output."""
+    """Write a time span with its events and verdicts to FILE; - is standard output.
+
+    If the log has deleted the start of the incident, its other parts in the archive are saved beside FILE.
+    """
+    if part is not None and incident_id is None:
+        raise click.UsageError("--part needs --incident")
     if incident_id is not None and (start or end):
         raise click.UsageError("--incident cannot be used with --from or --to")
     if options.is_json and is_standard_output(file):
         raise click.UsageError("--json cannot be used if the file goes to standard output")
-    run_to_end(export_file(options, file, start=start, end=end, incident_id=incident_id, force=force))
+    run_to_end(export_file(options, file, start=start, end=end, incident_id=incident_id, part=part, force=force))
 
 
 class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.4.

@@ -1,11 +1,15 @@
 """The command ``incidents``, which prints what happened in the cluster: once, or with ``--follow`` as it changes."""
 
-from typing import cast
+import re
+from collections.abc import Iterable, Mapping
+from http import HTTPStatus
+from typing import Any, cast
 
 import click
 import msgspec
 
-from vizd.cli.incident_text import FollowedIncidents, detail_lines, silence_text, title_line
+from vizd.cli.followed_problems import FollowedProblems, Problem
+from vizd.cli.incident_text import detail_lines, new_detail_lines, silence_text, title_line
 from vizd.cli.lookup import daemon_now_ms, resolve_at, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
@@ -13,13 +17,15 @@ from vizd.cli.running import run_to_end
 from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
 from vizd.cli.text import join_sentences
 from vizd.cli.times import TIME_TYPE, Time, with_span
-from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import ClusterSummary, Incident
 from vizd.client.messages import Connected, Disconnected, IncidentUpdate, Summary
 from vizd.client.subscription import Subscription
 
 __all__ = ["incidents"]
+
+_START_IN_NAME = re.compile(r"\A\d{8}T\d{6}Z-")
+"""Precedes the id of an archived incident if a newer one has the same id."""
 
 
 @click.command()
@@ -116,23 +122,20 @@ def _print_summary(output: Output, summary: ClusterSummary) -> None:
 
 async def _follow_incidents(options: CommonOptions, output: Output) -> None:
     """Print the open incidents, and then each change. Also report when the daemon stops and resumes storing events."""
-    followed = FollowedIncidents()
     was_stale = False
     async with options.api() as api:
         # The answer is not used. The request makes a wrong address or token fail at once.
         await api.incidents(only_open=True)
+        followed = _FollowedIncidents(output, api)
         async with options.subscriber(Subscription(state="none", incidents=True)) as stream:
             # The events are not needed. A paused stream leaves them out, and still sends incidents.
             await stream.pause()
             async for message in stream:
                 match message:
                     case Connected():
-                        output.clock.set_from(message)
-                        await _print_missed_ends(output, api, followed)
+                        await followed.connected(message)
                     case IncidentUpdate():
-                        # ``Incident`` is the map with the fields of this message.
-                        incident = cast(Incident, msgspec.structs.asdict(message))
-                        _print_changes(output, followed, incident)
+                        followed.receive(_as_problem(msgspec.structs.asdict(message)))
                     case Summary(stale=stale):
                         if stale and not was_stale:
                             output.print_stale_warning(stale)
@@ -140,32 +143,39 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                             output.print_message("the daemon stores events again")
                         was_stale = bool(stale)
                     case Disconnected():
-                        output.print_disconnected(message)
+                        followed.disconnected(message)
 
 
-def _print_changes(output: Output, followed: FollowedIncidents, incident: Incident) -> None:
-    """Print what is new in this version of an incident. As JSON, each version is printed as a whole."""
-    new_lines = followed.update(incident)
-    if output.is_json:
-        output.print_json(incident)
-    elif new_lines is not None:
-        _print_incident(output, incident, new_lines)
+def _as_problem(incident: Mapping[str, Any]) -> Problem:
+    id_in_log = _START_IN_NAME.sub("", incident["id"])
+    to_ms = None if incident["open"] else incident["to_ms"] or incident["from_ms"]
+    return Problem(id_in_log, incident["from_ms"], to_ms, incident)
 
 
-async def _print_missed_ends(output: Output, api: Api, followed: FollowedIncidents) -> None:
-    """Print the followed incidents that have ended while there was no connection. Warn if the request fails.
+class _FollowedIncidents(FollowedProblems):
+    NOUN = "incidents"
 
-    A new connection sends only the open incidents, so it does not report these.
-    """
-    open_ids = followed.open_ids
-    if not open_ids:
-        return
-    try:
-        answer = await api.incidents()
-    except DaemonError as error:
-        # The stream may still work, so the command continues.
-        output.print_warning(f"incidents may have ended while there was no connection: {error}")
-        return
-    for incident in answer["incidents"]:
-        if incident["id"] in open_ids and not incident["open"]:
-            _print_changes(output, followed, incident)
+    def print_version(self, problem: Problem, previous: Problem | None) -> None:
+        """Print the new lines of a version. As JSON, each version is printed as a whole."""
+        incident = cast(Incident, problem.fields)
+        new_lines = new_detail_lines(incident, cast(Incident, previous.fields) if previous else None)
+        if self._output.is_json or new_lines is not None:
+            _print_incident(self._output, incident, new_lines or [])
+
+    def print_unknown_end(self, problem: Problem, seen_ms: int) -> None:
+        incident = {**problem.fields, "open": False, "to_ms": seen_ms, "effects": [], "end_unknown": True}
+        _print_incident(self._output, cast(Incident, incident), details=[])
+
+    async def request_problems(self, from_ms: int, open_ids: Iterable[str]) -> tuple[list[Problem], Mapping[str, Any]]:
+        answer = await self._api.incidents(from_ms=from_ms)
+        problems = [_as_problem(incident) for incident in answer["incidents"]]
+        # The list leaves out an incident that was merged into another one.
+        for incident_id in set(open_ids).difference(problem.id for problem in problems):
+            try:
+                merged = await self._api.incident(incident_id)
+            except DaemonError as error:
+                if error.status != HTTPStatus.NOT_FOUND:
+                    raise
+            else:
+                problems.append(_as_problem(merged["incident"]))
+        return problems, answer
