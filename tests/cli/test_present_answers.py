@@ -52,12 +52,12 @@ class WithoutDaemonTests(VizctlCase):
         self.vizctl("--url", daemon.url, "incidents", "--from", "-1H1MIN5000MS")
         self.assertIn(f"/api/incidents?from={10_000_000 - 3_665_000}", daemon.targets)
 
-    def names_in_tail(self, *names: str) -> list[str]:
-        """Return what ``tail`` calls node 1 in a line for each of its names. The first one is there at the start."""
-        self.patch(tail, "NAMES_INTERVAL_S", -1.0)
+    def names_in_tail(self, at_start: str | None, *names: str, interval_s: float = -1.0) -> list[str]:
+        """Return what ``tail`` calls node 1 in a line for each of its later names."""
+        self.patch(tail, "NAMES_INTERVAL_S", interval_s)
         event = event_json("Swim.Alive", node=1) | {"ts": 1_000, "node": 1}
         batch = {"type": "batch", "data": {"window_start": 1, "window_end": 2, "events": [event], "summary": {}}}
-        coverage: list[Any] = [{"nodes": [{"node": 1, "name": name}]} for name in (names[0], *names)]
+        coverage: list[Any] = [{"nodes": [{"node": 1, "name": name}] if name else []} for name in (at_start, *names)]
         steps = [*[batch] * len(names), {"type": "error", "message": "the end"}]
         daemon = ScriptedDaemon(self, steps, coverage=coverage, state=[{"nodes": [{"node": 1, "label": "db-label"}]}])
         with redirect_stdout(io.StringIO()) as output, self.assertRaisesRegex(DaemonError, "the end"):
@@ -65,7 +65,11 @@ class WithoutDaemonTests(VizctlCase):
         return re.findall(r"db-\w+", output.getvalue())
 
     def test_tail_prints_the_new_name_of_a_node(self) -> None:
-        self.assertEqual(self.names_in_tail("db-old", "db-new"), ["db-old", "db-new"])
+        self.assertEqual(self.names_in_tail("db-old", "db-old", "db-new"), ["db-old", "db-new"])
 
     def test_tail_drops_the_label_of_a_node_whose_name_has_become_short(self) -> None:
-        self.assertEqual(self.names_in_tail("db-" + "long" * 10, "db-new"), ["db-label", "db-new"])
+        long_name = "db-" + "long" * 10
+        self.assertEqual(self.names_in_tail(long_name, long_name, "db-new"), ["db-label", "db-new"])
+
+    def test_tail_names_a_new_node_at_once_also_if_it_has_just_requested_the_names(self) -> None:
+        self.assertEqual(self.names_in_tail(None, "db-new", interval_s=3_600), ["db-new"])

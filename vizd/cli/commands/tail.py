@@ -6,6 +6,7 @@
 import math
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -21,15 +22,15 @@ from vizd.cli.running import run_to_end
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Batch, Disconnected, Error, Gap
+from vizd.client.messages import Batch, Disconnected, Error, Event, Gap
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
 
 __all__ = ["print_stream", "tail"]
 
 NAMES_INTERVAL_S = 5.0
-"""Node names that are older are requested again before an event is printed. Until then, a new node is shown by its
-number, and a renamed one by its old name."""
+"""Node names that are older are requested again before an event is printed, because a node can be renamed. An unknown
+node causes a request at once, but at most one in this time. Until then, it is shown by its number."""
 _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
 """The fields of a gap in ``/api/history``. A gap of the live stream is printed with the same fields."""
 _SKIPPING_REASONS = ("restart", "slow")
@@ -108,6 +109,8 @@ class _StreamPrinter:
         self._fills_restarts = fills_restarts
         self._names_loaded_at_s = -math.inf
         """When the last request for the names has ended, by ``time.monotonic``."""
+        self._new_node_at_s = -math.inf
+        """When an unknown node has last caused such a request."""
         self._is_stalled = False
         """Whether the last batch was provisional. The user has then been told that the daemon can't store events."""
 
@@ -155,15 +158,24 @@ class _StreamPrinter:
         if batch.provisional:
             return
         events = await last_events.new_events_of(batch)
-        are_names_old = time.monotonic() - self._names_loaded_at_s > NAMES_INTERVAL_S
-        if events and are_names_old:
-            # If this request fails, the known names stay in use. A lost connection is reported by the stream.
-            with suppress(DaemonError):
-                await self.load_names()
+        if events:
+            await self._renew_names(events)
         for event in events:
             self._output.print_event(event)
         sys.stdout.flush()
         self.reached_ms = batch.data.window_end
+
+    async def _renew_names(self, events: Sequence[Event]) -> None:
+        """Request the names if they are old, or lack the node of one of these events."""
+        now_s = time.monotonic()
+        has_new_node = any(event["node"] not in self._output.node_names for event in events)
+        if has_new_node and now_s - self._new_node_at_s > NAMES_INTERVAL_S:
+            self._new_node_at_s = now_s
+        elif now_s - self._names_loaded_at_s <= NAMES_INTERVAL_S:
+            return
+        # If this request fails, the known names stay in use. A lost connection is reported by the stream.
+        with suppress(DaemonError):
+            await self.load_names()
 
 
 async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> None:
