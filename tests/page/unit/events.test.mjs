@@ -7,7 +7,7 @@ import { STOP_WORD, parseTerms, queryOf, withChoice, withKindOf } from "../../..
 import { KINDS, kindsOf } from "../../../vizd/page/events/kinds.js";
 import { LIVE_ROWS, LiveRows } from "../../../vizd/page/events/live-rows.js";
 import { KEPT_ROWS, LogRows } from "../../../vizd/page/events/log-rows.js";
-import { hintOf } from "../../../vizd/page/events/notes.js";
+import { hintOf, statusOf } from "../../../vizd/page/events/notes.js";
 import { findRow, placeOfId, rowsOfBatch } from "../../../vizd/page/events/rows.js";
 import { textOf } from "../../../vizd/page/events/subject.js";
 import { laneName } from "../../../vizd/page/storage/words.js";
@@ -53,6 +53,45 @@ test("a number continues a list of shards or nodes with its minus", () => {
   assert.match(hintOf(parseTerms("shard 2 4", NODES)), /^“4” selects a node. For several shards/);
   assert.equal(hintOf(parseTerms("shard 2 and 4", NODES)), "");
   assert.equal(queryOf(parseTerms("s2 and 4", [{ id: 7, name: "s2", label: "s2" }]), true).nodes, "7,4");
+});
+
+test("a range means the list of its numbers", () => {
+  const lists = {
+    "shards 2, 3, 4": ["shards 2-4", "shard 2 - 4", "s2-s4", "shards 2–4", "shards 2..4", "Shards 4 to 2", "s2, 3-4"],
+    "nodes 2, 3, 4": ["nodes 2-4", "nodes 2 to 4", "n2-4", "node 2, 3 through 4"],
+    "2, 3, 4": ["2-4"],
+    "-shards 2, 3, 4": ["-shards 2-4", "-shard 2 and 3-4"],
+    "stall, shards 1, 2, 7, nodes 3, 4": ["stalls of shards 1-2 and 7 on nodes 3 to 4."],
+  };
+  for (const [list, ranges] of Object.entries(lists)) {
+    for (const range of ranges) assert.deepEqual(query(range), query(list), range);
+  }
+  assert.deepEqual([query("shard 2 -4").shards, query("shard 2 -4").nodes], ["2", "not:4"]);
+  assert.equal(queryOf(parseTerms("1-3", [{ id: 7, name: "1-3", label: "1-3" }]), true).nodes, "7");
+  assert.equal(withChoice("s2 1-3", { field: "types", value: "Wal" }, NODES), "1-3, s2, Wal");
+  assert.match(hintOf(parseTerms("term 1-3", NODES)), /^“1-3” selects nodes/);
+});
+
+test("a range that is too wide or has three numbers is refused", () => {
+  assert.equal(query("shards 0-255").shards.split(",").length, 256);
+  const [status] = statusOf({ page: {}, terms: parseTerms("shards 0-4000000000", NODES) });
+  assert.equal(status, "“shards 0-4000000000” is too wide. A range can have at most 256 numbers.");
+  assert.equal(parseTerms("shards 2-4-6", NODES).at(-1).field, undefined);
+});
+
+test("a final full stop is ignored, unless it belongs to a name", () => {
+  for (const text of [
+    "stall on node 2",
+    "shard 2",
+    "shards 2, 4",
+    "Lsm.L0Stall",
+    "node-3",
+    "-node 3",
+    "Write stalls",
+  ]) {
+    assert.deepEqual(query(`${text}.`), query(text), text);
+  }
+  assert.equal(queryOf(parseTerms("db.eu.", [{ id: 7, name: "db.eu.", label: "db.eu." }]), true).nodes, "7");
 });
 
 test("the number of a node that the page writes continues no list", () => {

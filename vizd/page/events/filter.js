@@ -15,8 +15,21 @@ export const NO_FILTER = { text: "", hasGauges: true };
 
 /** The titles with several words. */
 const LONG_TITLES = TITLES.map(([pattern]) => pattern).filter((pattern) => pattern.includes(" "));
-/** `node 3`, `shards 7` and a title count as one word. */
-const WORD = new RegExp(String.raw`-?\b(?:(?:node|shard)s? \d+\b|(?:${LONG_TITLES.join("|")})\b:?)|[^\s,]+`, "gi");
+/** `2-4`, `2 - 4`, `2..4` or `2 to 4`. In `2 -4`, the minus leaves something out. */
+const FROM_TO = String.raw`(\d{1,10})(?:-| - | ?(?:–|\.\.) ?| to | through )(?:[sn](?=\d))?(\d{1,10})`;
+/** The end of a word, perhaps with a full stop. */
+const WORD_END = String.raw`(?=\.*(?!\S))`;
+/** A range of shards or nodes, such as `shard 2-4`, `s2-s4` or `node 1 to 3`. Bare numbers are nodes. */
+const RANGE = new RegExp(`^(s|shard[- ]?|n|node |)${FROM_TO}$`);
+/** The daemon gets each number of a range in a URL, which a proxy may limit to 8 kB. */
+export const MAX_IN_RANGE = 256;
+/** A range, `node 3`, `shards 7` and a title count as one word. */
+const PHRASES = [
+  `(?:(?:node|shard)s? |shard|[sn])?${FROM_TO}${WORD_END}`,
+  String.raw`(?:node|shard)s? \d+\b(?![-–.]+\w)`,
+  String.raw`(?:${LONG_TITLES.join("|")})\b:?`,
+];
+const WORD = new RegExp(String.raw`-?\b(?:${PHRASES.join("|")})|[^\s,]+`, "gi");
 /** `and` and `or` separate terms as a comma does. */
 const SEPARATOR = /,|\s(?:and|or)\s/i;
 /** Articles, prepositions and conjunctions. `without`, `except` and `but` are refused: ignoring them inverts a filter. */
@@ -26,13 +39,13 @@ export const STOP_WORD =
 const SHARD = /^s(?:hard)?[- ]?(\d{1,10})$/;
 /** `3`, `n3` or `node 3`. */
 const NODE = /^(?:n|node )?(\d{1,10})$/;
-/** A text that begins with a number as a word of its own. */
-const NUMBER_FIRST = /^\s*\d+(?!\S)/;
+/** A text that begins with a number or a range as a word of its own. */
+const NUMBER_FIRST = new RegExp(String.raw`^\s*(?:${FROM_TO}|\d+)${WORD_END}`);
 
 /**
- * The terms of a text. A word that names nothing has no `field`.
+ * The terms of a text. A word that names nothing has no `field`, nor has a range that `isTooWide`.
  * @param {NodeLabels["nodes"]} nodes that are known
- * @returns {{word: string, isExcluded: boolean, field?: string, values?: any[]}[]}
+ * @returns {{word: string, isExcluded: boolean, field?: string, values?: any[], isTooWide?: boolean}[]}
  */
 export function parseTerms(text, nodes) {
   const terms = [];
@@ -73,7 +86,8 @@ export function joinWords(words) {
 /** The words of a text, without its stop words. */
 function searchWords(text, nodes) {
   // In `-the stalls`, the minus belongs to the stalls.
-  const words = text.replace(/(?<!\S)-the\s+/gi, "-").match(WORD) ?? [];
+  const typed = text.replace(/(?<!\S)-the\s+/gi, "-").match(WORD) ?? [];
+  const words = typed.map((word) => withoutFullStop(word, nodes)).filter(Boolean);
   const names = words.map((word) => word.toLowerCase().replace(/^-/, ""));
   return words.filter((word, index) => {
     const name = names[index];
@@ -83,6 +97,12 @@ function searchWords(text, nodes) {
     if (index === 0) return withNext.length > 0;
     return kindsWithPair(names[index - 1], name).some((kind) => withNext.includes(kind));
   });
+}
+
+function withoutFullStop(word, nodes) {
+  // A DNS name can end with a dot.
+  const isName = findNode(word.toLowerCase().replace(/^-/, ""), nodes) !== undefined;
+  return isName ? word : word.replace(/\.+$/, "");
 }
 
 function termOf(word, nodes) {
@@ -127,11 +147,25 @@ function meaningOf(name, nodes) {
   if (node !== undefined) return { field: "nodes", values: [node] };
   const shard = SHARD.exec(name);
   if (shard) return { field: "shards", values: [Number(shard[1])] };
+  const range = RANGE.exec(name);
+  if (range) return meaningOfRange(range, nodes);
   const [, titled] = TITLES.find(([pattern]) => new RegExp(`^${pattern}:?$`, "i").test(name)) ?? [];
   if (titled) return { field: "types", values: [titled] };
   // A word that is copied from a row can have a colon.
   const similar = kindsWithWord(name.replace(/:$/, ""));
   return similar.length ? { field: "types", values: similar.map((kind) => kind.name) } : {};
+}
+
+/** A range means the same as the list of its numbers. */
+function meaningOfRange(match, nodes) {
+  const [, prefix, one, other] = match;
+  const first = Math.min(Number(one), Number(other));
+  const length = Math.abs(Number(other) - Number(one)) + 1;
+  if (length > MAX_IN_RANGE) return { isTooWide: true };
+  const numbers = Array.from({ length }, (_, index) => first + index);
+  if (prefix.startsWith("s")) return { field: "shards", values: numbers };
+  const values = numbers.map((number) => findNode(`${prefix}${number}`, nodes));
+  return values.includes(undefined) ? {} : { field: "nodes", values };
 }
 
 /** The number of the node with this name or label, or else the number in `name`. */

@@ -1,12 +1,14 @@
 /** The lines around the rows of the table: its status, and what lies beyond the oldest and the newest row. Pure. */
 import { formatMillis } from "../text/clocks.js";
-import { hidesGauges } from "./filter.js";
+import { MAX_IN_RANGE, hidesGauges } from "./filter.js";
 
 export const LOADING = "Loading.";
 const NO_VALUES = "The table does not search values.";
 
-const isBareNumber = (term) => term.field === "nodes" && /^\d+$/.test(term.word);
-const numberText = (term) => `“${term.word}” selects a node. ${NO_VALUES}`;
+/** A number, or a range of them. The name of a single node can begin with a digit, too. */
+const isBareNumber = (term) => term.field === "nodes" && (term.values.length > 1 ? /^\d/ : /^\d+$/).test(term.word);
+const selectsText = (term) => `“${term.word}” selects ${term.values.length > 1 ? "nodes" : "a node"}.`;
+const numberText = (term) => `${selectsText(term)} ${NO_VALUES}`;
 
 /**
  * The line above the table, and whether it is a warning.
@@ -14,6 +16,8 @@ const numberText = (term) => `“${term.word}” selects a node. ${NO_VALUES}`;
  */
 export function statusOf(/** @type {TableState} */ { page, source, place, terms, unknownWord, isLoading }, isHeld) {
   const knowsNodes = page.hasHistory || page.isEmpty;
+  const wide = terms.find((term) => term.isTooWide);
+  if (wide) return [`“${wide.word}” is too wide. A range can have at most ${MAX_IN_RANGE} numbers.`, true];
   if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
   if (source?.isIncomplete) return ["The live stream has left out some events. Scroll or pause to see all.", true];
@@ -41,7 +45,7 @@ export function hintOf(terms) {
   const number = terms.find((term, index) => isBareNumber(term) && isMisleading(terms[index - 1]));
   if (!number) return "";
   const followsShard = terms[terms.indexOf(number) - 1].field === "shards";
-  return followsShard ? `“${number.word}” selects a node. For several shards, write shards 2, 4.` : numberText(number);
+  return followsShard ? `${selectsText(number)} For several shards, write shards 2, 4.` : numberText(number);
 }
 
 /** The line above the oldest row that is loaded. It stays as long as its rows, or they would move. */
