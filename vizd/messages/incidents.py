@@ -220,6 +220,7 @@ class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_o
     ] = None
     stale: Annotated[Stale | None, IF_SET, "only while the daemon stores no new events"] = None
     silences: Annotated[list[Silence], IF_SET, "the active silences; missing without any, and for the past"] = []
+    last_incident: Annotated[str | None, IF_SET, "the `id` of the last incident; only if `also` names it"] = None
 
 
 class ClusterSummary(TypedDict):
@@ -235,6 +236,7 @@ class ClusterSummary(TypedDict):
     at_ms: int | None
     stale: NotRequired[Stale | None]
     silences: NotRequired[list[Silence]]
+    last_incident: NotRequired[str | None]
 
 
 class Incidents(TypedDict):

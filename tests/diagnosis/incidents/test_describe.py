@@ -169,9 +169,11 @@ class DescribeTests(ScriptedTests):
         cluster.kill(1)
         cluster.replace_leader(1, 2)
         self.assertEqual(cluster.incidents.summary().also, "The problem began 30 s ago.")
+        self.assertNotIn("last_incident", cluster.incidents.summary().fields())
         cluster.wait(12)
         cluster.start(1)
         self.assertEqual(cluster.incidents.summary().also, "Last incident 0 s ago: node 1 died. It lasted 42 s.")
+        self.assertEqual(cluster.incidents.summary().fields()["last_incident"], cluster.one().id)
         times_ms = [step.at_ms for step in cluster.one().steps]
         self.assertEqual(times_ms, sorted(times_ms))
 

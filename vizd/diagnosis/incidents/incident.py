@@ -318,6 +318,7 @@ class Summary:
     """The cluster in one or two sentences, at one instant.
 
     :ivar since_ms: the start of the duration that ``AGE`` stands for, until ``as_of`` has replaced it.
+    :ivar last_incident: the id of the incident that ``also`` names as the last one.
     """
 
     severity: str | None
@@ -329,6 +330,7 @@ class Summary:
     shards: dict[str, int]
     since_ms: int = 0
     at_ms: int | None = None
+    last_incident: str | None = None
 
     def as_of(self, at_ms: int) -> "Summary":
         """Return the summary as it reads at an instant."""

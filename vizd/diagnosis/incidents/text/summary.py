@@ -63,7 +63,8 @@ def summarize(cluster: Cluster, topics: Sequence[Topic], last: Incident | None) 
         return _without_data("No node has sent data yet.", _count_nodes(cluster), _count_shards(cluster))
     if last is None:
         return _overview(cluster)
-    return replace(_overview(cluster), also=_last_incident_text(last), since_ms=last.headline.ended_ms or 0)
+    ended_ms = last.headline.ended_ms or 0
+    return replace(_overview(cluster), also=_last_incident_text(last), since_ms=ended_ms, last_incident=last.id)
 
 
 def summarize_stored(statuses: Sequence[SubjectStatus], incidents: Sequence[Incident]) -> Summary:
