@@ -34,6 +34,17 @@ function nodeAge(...statuses) {
   return roleText(shown, { shards: [], at: NOW }, clusterHistory).split(",")[0];
 }
 
+test("a stop of the daemon is not listed as a disconnect of the leader", () => {
+  const reasonFor = (stream) => {
+    const away = node(1, "not-reporting", 80_000, { stream });
+    return shardPanel(node(1, "up", 0), led(7, 1, 1_000), away, unseen(1, 80_000)).rows.find(
+      ([at]) => at === 80_000,
+    )[1];
+  };
+  assert.equal(reasonFor("interrupted"), "leader not known: monitoring was interrupted");
+  assert.equal(reasonFor("closed"), "leader not known: db-1 disconnected");
+});
+
 test("a leader that has returned after a restart of the daemon was not elected, and has led for longer", () => {
   const later = { ...returned(1, 90_000), changed_ms: 95_000, replicas: [1, 2] };
   const { sentence, rows } = shardPanel(led(7, 1, 1_000), unseen(1, 80_000), returned(1, 90_000), later);

@@ -121,6 +121,11 @@ export class ClusterHistory {
     return wasUnseen || mayHaveRun;
   }
 
+  /** Whether the stream of a node was interrupted at `at` by the daemon or its watcher, and not by the node. */
+  isInterrupted(node, at) {
+    return this.#interruptions.get(node)?.at(at)?.value ?? false;
+  }
+
   /** When a node that is not up at `at` last stopped being up; or when its history begins. */
   awayAt(node, at) {
     const verdicts = this.nodes.get(node);

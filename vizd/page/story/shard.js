@@ -151,7 +151,9 @@ export function leaderChanges(clusterHistory, id, name) {
     if (values[index - 1]?.why === OMITTED) return [];
     const value = term === null ? "" : `term ${term}`;
     const who = before === undefined ? "its leader" : name(before);
-    const reason = why in REASONS ? `: ${who} ${REASONS[why]}` : "";
+    const isUnobserved = why === "disconnected" && clusterHistory.isInterrupted(before, at);
+    const ofLeader = why in REASONS ? `: ${who} ${REASONS[why]}` : "";
+    const reason = isUnobserved ? ": monitoring was interrupted" : ofLeader;
     if (leader === null) return { at, value, text: `no leader${reason}` };
     if (leader === undefined) return { at, value, text: `leader not known${reason}` };
     const followsNoLeader = values[index - 1]?.leader === null;
