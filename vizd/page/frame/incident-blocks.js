@@ -13,7 +13,7 @@ import { theme } from "../ui/theme.js";
 const LEAST_BLOCK_PX = 4;
 /** A block is painted this much smaller than its button, at the top and at the bottom. */
 const BLOCK_INSET = 2;
-/** Below red blocks, an amber one shows as a strip with this share of their height. */
+/** Below red blocks, an amber or selected one shows as a strip with this share of their height. */
 const STRIP_SHARE = 1 / 4;
 /** The least width of the button over a block, so that a finger can hit it. */
 const LEAST_TARGET_PX = 24;
@@ -57,14 +57,16 @@ export function patchesOf(wholeBlocks, selected) {
   const colour = (block) => colourOf(block.incident, selected);
   const blocks = withoutHiddenEnds(wholeBlocks, (block) => colour(block) === "amber");
   const red = blocks.filter((block) => colour(block) === "red");
-  const amber = blocks.filter((block) => colour(block) === "amber");
+  // A selected incident that has ended has the colour of the text.
+  const isLesser = (block) => ["amber", "text"].includes(colour(block));
+  const lesser = blocks.filter(isLesser);
   // Grey blocks must not hide the others.
   const isGrey = (block) => colour(block) === "base";
   const greyFirst = [...blocks.filter(isGrey), ...blocks.filter((block) => !isGrey(block))];
   return greyFirst.flatMap((block) => {
-    // An amber block would hide an outage if it were over it, and shine through its stripes if it were under it.
-    if (colour(block) === "amber") return partsBeside(block, overlapping(block, red));
-    if (colour(block) === "red") return [block, ...stripsOver(block, overlapping(block, amber))];
+    // A lesser block would hide an outage if it were over it, and shine through its stripes if it were under it.
+    if (isLesser(block)) return partsBeside(block, overlapping(block, red));
+    if (colour(block) === "red") return [block, ...stripsOver(block, overlapping(block, lesser))];
     return [block];
   });
 }
