@@ -29,7 +29,7 @@ class ArchiveTests(PageTestCase):
         options = ("--incident-dir", str(self.archive), "--keep-incidents-days", "3650")
         return super().start_daemon(*options, *both_ports(self.tokens))
 
-    def test_a_link_leads_to_the_end_then_to_the_begin_and_the_outage_and_back_and_needs_the_token(self) -> None:
+    def test_a_link_leads_to_the_end_then_to_the_beginning_and_the_outage_and_back_and_needs_the_token(self) -> None:
         for name in (self.incident_id, "unknown"):
             for path in (f"/archive/{name}/api/incidents", f"/archive/{name}/ws/events", f"/api/incidents/{name}/file"):
                 self.assertEqual(self.daemon.get(path)[0], 401, path)
@@ -45,7 +45,7 @@ class ArchiveTests(PageTestCase):
         self.assertIn("were not kept", page.text("#archive-note"))
         page.wait_for("all steps", lambda: "Node 2 came back" in page.part("story"))
         follow(0)
-        page.wait_for("the begin", lambda: "This is the begin" in page.text("#archive-note"))
+        page.wait_for("the beginning", lambda: "This is the beginning of" in page.text("#archive-note"))
         page.wait_for("the first steps", lambda: "Node 2 disconnected" in page.part("story"))
         self.assertNotIn("came back", page.part("story"))
         follow(0)

@@ -9,7 +9,7 @@ from tests.support.web.archive_case import ArchiveCase
 
 
 class ArchiveTimeTests(PageTestCase):
-    """Node 2 was dead for three days. The archive has the begin and the end of this incident."""
+    """Node 2 was dead for three days. The archive has the beginning and the end of this incident."""
 
     forgiven = r"WebSocket connection to \S+ failed"
 
@@ -28,6 +28,17 @@ class ArchiveTimeTests(PageTestCase):
         page.wait_for("the summary is shown", lambda: "are up" in page.part("headline"))
         self.assertRegex(page.part("headline"), f"^At {clock(self.end['to_ms'])}: All 3 nodes are up")
         self.assertTrue(is_inverted(page, "#header"))
+
+    def test_its_parts_are_saved_under_different_names(self) -> None:
+        def notice_after_saving(part: dict[str, str]) -> str:
+            page.visit(f"http://127.0.0.1:{self.daemon.http_port}/{part['page']}")
+            page.wait_for("the incident is shown", lambda: page.find(".step"))
+            page.press("s")
+            page.wait_for("it is saved", lambda: page.text("#notice").startswith("Saved as "))
+            return page.text("#notice")
+
+        page = self.open("/health")
+        self.assertNotEqual(notice_after_saving(self.begin), notice_after_saving(self.end))
 
     def test_a_wall_is_inverted_and_names_the_end_of_the_file(self) -> None:
         page = self.open(f"/{self.begin['page']}&wall")

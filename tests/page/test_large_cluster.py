@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from selenium.webdriver import Keys
+from selenium.webdriver import ActionChains, Keys
 
 from tests.support.events.decoded import event_json
 from tests.support.page.axe import violations
@@ -35,6 +35,7 @@ _HIDDEN_CROSSES = """const { right } = document.querySelector('#story').getBound
     return [...document.querySelectorAll('.reachability .failed')]
         .filter(each => each.getBoundingClientRect().right > right).length"""
 HINT = ".part:has(.reachability) .explained:not([hidden])"
+_CURRENT_STEP = ".step[aria-current=time] .number"
 LEADERS = ".scroller td:nth-child(3)"
 REPLICAS = ".scroller td:nth-child(4)"
 
@@ -105,6 +106,13 @@ class LongNamesTests(PageTestCase):
         # The ellipsis of the styles would replace an unbroken name as a whole.
         self.assertEqual(first_row.find_elements("css selector", ".unbroken"), [])
 
+    def test_shift_and_right_visits_each_of_the_steps_that_have_the_same_time(self) -> None:
+        page = self.open_file("outage_six", "/", ".step", 1920, 1080)
+        page.shown(".step").click()
+        for number in "123":
+            page.wait_for(f"step {number}", lambda number=number: page.text(_CURRENT_STEP) == number)
+            ActionChains(page.driver).key_down(Keys.SHIFT).send_keys(Keys.RIGHT).key_up(Keys.SHIFT).perform()
+
     def test_the_wall_shortens_only_the_names_that_do_not_fit_and_does_not_write_them_again(self) -> None:
         page = self.open_file("outage_six", "/?wall", "#wall [data-bar=no]", 1920, 1080)
         page.wait_for("the deaths are shown", lambda: len(page.find("#wall .tiles [data-down]")) == 2)
@@ -126,6 +134,14 @@ class LongNamesTests(PageTestCase):
         page.wait_for("it is smaller", lambda: 52 < page.run(_HEADLINE) < 104)
         page.resize(1920, 1800)
         page.wait_for("it has its full size", lambda: page.run(_HEADLINE) == 104)
+
+    def test_the_headline_of_the_wall_is_whole_and_as_large_on_a_wider_screen(self) -> None:
+        page = self.open_file("uuid_dead", "/?wall", "#wall .bars li", 1920, 1080)
+        usual_px = page.wait_for("it is whole", lambda: "died" in page.text("#wall h1") and page.run(_HEADLINE))
+        for width, height in ((2560, 1080), (3840, 1080), (1920, 540)):
+            page.resize(width, height)
+            least_px = 0.9 * usual_px * height / 1080
+            page.wait_for(f"it fits {width} x {height}", lambda least_px=least_px: page.run(_HEADLINE) >= least_px)
 
     def test_the_headline_of_the_wall_keeps_its_size_on_a_scaled_display(self) -> None:
         page = self.open_file("partition_eu", "/?wall", "#wall h1 .rest", 1536, 864, scale=1.25)

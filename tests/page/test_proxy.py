@@ -17,6 +17,7 @@ server {
     listen PORT;
     location / {
         if (-f "NO_ROUTE") { return 404; }
+        if (-f "EXPIRED") { return 200 "<h1>Sign in</h1>"; }
         proxy_pass http://127.0.0.1:DAEMON;
         proxy_set_header Host $http_host;
         proxy_http_version 1.1;
@@ -25,7 +26,7 @@ server {
     }
 }
 """
-"""While the file ``NO_ROUTE`` exists, nginx answers each request with 404."""
+"""While the file ``NO_ROUTE`` exists, nginx answers each new request with 404; while ``EXPIRED`` does, with a page."""
 ALL_UP = "All 3 nodes are up - NoriKV"
 NO_DATA = "No data - NoriKV"
 SEVERAL_RETRIES_S = 6
@@ -46,6 +47,7 @@ class NginxTests(PageTestCase):
     def setUp(self) -> None:
         super().setUp()
         self.no_route = Path(self.mktemp()).absolute()
+        self.expired = Path(self.mktemp()).absolute()
         self.connect_nodes()
 
     def connect_nodes(self) -> None:
@@ -63,6 +65,7 @@ class NginxTests(PageTestCase):
             "DAEMON": str(self.daemon.http_port),
             "UPGRADE": "$http_upgrade" if passes_websockets else '""',
             "NO_ROUTE": str(self.no_route),
+            "EXPIRED": str(self.expired),
         }
         nginx = Nginx(_SERVER, replacements)
         self.addCleanup(nginx.close)
@@ -82,6 +85,26 @@ class NginxTests(PageTestCase):
         self.daemon = self.start_daemon("--port", str(self.daemon.http_port))
         self.connect_nodes()
         page.wait_for("it is live again", lambda: page.mode == "live" and page.driver.title == ALL_UP)
+
+    def test_after_a_login_has_expired_the_rows_are_stale_and_the_sign_in_page_is_no_file_or_report(self) -> None:
+        page = self.open_behind_nginx("/")
+        page.wait_for("the rows are shown", lambda: page.text("#rows [data-node='3'] .status") == "up")
+        self.expired.touch()
+        self.kill_node_3()
+        page.wait_for("the stream tells the death", lambda: page.part("headline").startswith("Node 3 died"))
+        self.assertEqual((page.mode, page.text("#rows [data-node='3'] .status")), ("stale", "was up"))
+        self.assertIn("If a login has expired, reload the page", page.part("second"))
+        self.assertEqual(page.driver.title, "✖ Node 3 died - NoriKV")
+
+        page.wait_for("the incident is shown", lambda: page.find(".step"))
+        for key, notice in (("s", "Not saved"), ("r", "Not copied")):
+            page.press(key)
+            expected = f"{notice}: the answer is not from the daemon"
+            page.wait_for(expected, lambda expected=expected: page.text("#notice") == expected)
+
+        self.expired.unlink()
+        page.wait_for("it is live again", lambda: page.mode == "live")
+        self.assertEqual(page.text("#rows [data-node='3'] .status"), "dead")
 
     def test_the_title_of_a_background_tab_has_no_data_after_the_death_of_the_daemon(self) -> None:
         page = self.open_behind_nginx("/")

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
+from tests.support.events.decoded import event_json
 from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.event_table import EventTable
@@ -11,7 +12,6 @@ from tests.support.page.late_answers import deliver_answers, reload_and_hold_ans
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.reverse_proxies import Nginx
 from tests.support.tcp_proxy import Proxy
-from tests.support.tokens import both_ports
 
 TOKEN = "Viewers-token_0123456789"
 _TWO_PATHS = """
@@ -26,6 +26,26 @@ server {
 }
 """
 """To a browser, these are two daemons. Both accept ``TOKEN``, so a page asks only if it has not sent that."""
+_OWN_MINUTES = """
+const plainSetInterval = window.setInterval;
+window.setInterval = (call, ms) => ms === 60_000 ? void (window.passMinute = call) : plainSetInterval(call, ms);
+const plainFetch = window.fetch;
+window.sent = 0;
+window.fetch = (...request) => (window.sent++, plainFetch(...request));
+window.WebSocket = class extends WebSocket {
+    constructor(...request) { super(...request); window.sent++; }
+};
+"""
+"""``passMinute()`` does what the page does each minute, and ``sent`` counts its requests and sockets."""
+_AFTER_TWO_SECONDS = "return new Promise(resolve => setTimeout(() => resolve(window.sent), 2_000))"
+_NOTE_LIVE_STATES = """
+window.liveStates = new Set();
+new MutationObserver(() => {
+    const texts = ["#live-word", "#headline-text", "#rows .row:last-child .status"]
+        .map(selector => document.querySelector(selector).textContent);
+    if (texts[0] === "Live") liveStates.add(texts.join(" | "));
+}).observe(document.body, {subtree: true, childList: true, characterData: true});
+"""
 
 
 class TokenTests(PageTestCase):
@@ -37,14 +57,17 @@ class TokenTests(PageTestCase):
     def start_daemon(self, *options: str) -> Daemon:
         self.path = Path(self.mktemp()).absolute()
         self.path.write_text(f"{TOKEN}\n")
-        return super().start_daemon(*both_ports(self.path), *options)
+        of_nodes = Path(self.mktemp()).absolute()
+        of_nodes.write_text(f"{TOKEN}-of-nodes\n")
+        self.node_options = ("--token-file", str(of_nodes))
+        return super().start_daemon("--token-file", str(self.path), "--publish-token-file", str(of_nodes), *options)
 
     def enter(self, page: Page, text: str) -> None:
         page.wait_for("it asks", lambda: page.find("#token[open] input"))
         page.press(text, Keys.ENTER)
 
     def test_it_asks_until_the_token_is_valid_and_then_shows_the_cluster(self) -> None:
-        self.start_cluster("--token-file", str(self.path))
+        self.start_cluster(*self.node_options)
         page = self.open()
         page.wait_for("it asks", lambda: page.find("#token[open] input"))
         page.press(Keys.ESCAPE, Keys.ESCAPE)
@@ -63,6 +86,44 @@ class TokenTests(PageTestCase):
         page.driver.refresh()
         page.wait_for("the tab has kept the token", lambda: page.mode == "live")
         self.assertNotIn(TOKEN, "\n".join(self.daemon.lines))
+
+    def test_after_a_change_of_the_token_the_old_state_is_stale_and_never_live_again(self) -> None:
+        nodes = [self.connect(number, f"node-{number}", token=f"{TOKEN}-of-nodes") for number in (1, 2)]
+        for number, node in enumerate(nodes, 1):
+            self.tell(node, alive(number))
+        page = self.open()
+        self.enter(page, TOKEN)
+        page.wait_for("both are up", lambda: page.text("#rows .row:last-child .status") == "up")
+        self.path.write_text(f"{TOKEN}-new\n")
+        page.wait_for("it asks", lambda: page.mode == "refused")
+        self.assertTrue(page.find("html[data-stale]"))
+        self.assertEqual(page.text("#rows .row:last-child .status"), "was up")
+
+        nodes[1].close(0)
+        self.tell(nodes[0], event_json("Swim.Confirm", node=2))
+        headers = {"Vizd-Token": f"{TOKEN}-new"}
+        self.daemon.wait_until(lambda: "died" in self.daemon.get("/api/incidents", **headers)[1]["summary"]["title"])
+        page.run(_NOTE_LIVE_STATES)
+        self.enter(page, f"{TOKEN}-new")
+        for state in page.wait_for("it is live", lambda: page.run("return [...liveStates]")):
+            self.assertRegex(state, r"Node 2 died.* \| dead$")
+
+    def test_a_refused_token_is_tried_once_a_minute_and_the_typed_text_stays(self) -> None:
+        page = self.open("/health")
+        page.command("Page.addScriptToEvaluateOnNewDocument", source=_OWN_MINUTES)
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?events=true")
+        self.enter(page, f"{TOKEN}-later")
+        page.wait_for("it is refused", lambda: "refused" in page.text("#token[open]"))
+        page.press("typed")
+        sent = page.run("return sent")
+        page.run("return passMinute()")
+        self.assertEqual(page.run(_AFTER_TWO_SECONDS), sent + 1)
+        self.assertEqual(page.run("return document.querySelector('#token[open] input').value"), "typed")
+
+        self.path.write_text(f"{TOKEN}-later\n")
+        self.daemon.wait_until(lambda: self.daemon.get("/api/stats", **{"Vizd-Token": TOKEN})[0] == 401)
+        page.run("return passMinute()")
+        page.wait_for("it recovers alone", lambda: page.mode == "empty" and not page.find("#token[open]"))
 
     def test_each_daemon_of_a_host_has_its_own_token(self) -> None:
         nginx = Nginx(_TWO_PATHS, {"DAEMON": str(self.daemon.http_port)})

@@ -7,7 +7,8 @@
 import { isSameStep, linkTimes, worstOf } from "./data/incidents.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
-import { answered } from "./net/api.js";
+import { Freshness } from "./net/freshness.js";
+import { token } from "./net/token.js";
 import { formatClock } from "./text/clocks.js";
 import { NODE_VERSIONS } from "./text/event-texts.js";
 import { HOUR_MS, MINUTE_MS } from "./text/numbers.js";
@@ -23,10 +24,6 @@ const PHONE_WIDTH = 720;
 const USUAL_PLOT_WIDTH = 800;
 /** An answer about an earlier time is shown for times this near to it. Playback moves on while the next one loads. */
 const PAST_HOLDS_MS = 1_500;
-/** If a proxy blocks the stream, the daemon counts as available for this long after each answer with its data. */
-const ANSWERED_WITHIN_MS = 4_000;
-/** On a slow link, the duration of that request is added, up to this limit. So a dead daemon shows within 10 s. */
-const MAX_ADDED_MS = 5_000;
 /** By the version that the nodes of the simulator and of a replay report, what the page calls their cluster. */
 const ORIGINS = { [NODE_VERSIONS.simulator]: "Simulated cluster", [NODE_VERSIONS.replay]: "Replayed recording" };
 
@@ -34,6 +31,7 @@ export class PageState {
   time = new Time();
   store = new Store();
   nodeLabels = new NodeLabels();
+  freshness = new Freshness(performance.now());
   /** @type {Selected} */
   selection = {};
   /** @type {Sizes} the sizes of the plots, from the first frame on */
@@ -54,8 +52,6 @@ export class PageState {
   degraded = [];
   /** Whether the statuses of the whole buffer have arrived. */
   hasHistory = false;
-  /** Whether the daemon asks for a token. */
-  isRefused = false;
   /** Whether the page is shown on a wall (`?wall`). */
   isWall = false;
   /** Whether the page's address is that of a file of the archive. */
@@ -70,11 +66,24 @@ export class PageState {
   /** @type {import("./net/live-stream.js").LiveStream} */
   liveStream;
 
-  /** Whether nothing has been received from the daemon for a while. */
+  /** Whether the daemon asks for a token. */
+  get isRefused() {
+    return token.isRefused;
+  }
+
+  /** Whether the summary is out of date, and with it all else. */
   get isDisconnected() {
-    const allowedMs = ANSWERED_WITHIN_MS + Math.min(answered.tookMs, MAX_ADDED_MS);
-    const isAnswering = this.isBlocked && performance.now() - answered.at < allowedMs;
-    return (this.connection?.isStale ?? false) && !isAnswering;
+    return this.isRefused || this.freshness.lacksSummary(this.connection, performance.now());
+  }
+
+  /** Whether the summary or the statuses are out of date. */
+  get isOutOfDate() {
+    return this.isDisconnected || this.freshness.lacksStatuses;
+  }
+
+  /** What a part says in place of data that it has requested. */
+  get loadingText() {
+    return this.isOutOfDate ? "Not loaded." : "Loading.";
   }
 
   /** Since when the daemon has stored no new events; undefined while it stores them. */
@@ -115,7 +124,7 @@ export class PageState {
 
   /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
   get isStale() {
-    return this.isDisconnected || this.daemonStaleSince !== undefined;
+    return this.isOutOfDate || this.daemonStaleSince !== undefined;
   }
 
   /** Whether a proxy does not pass WebSockets. The page then polls for new data. */
@@ -155,12 +164,15 @@ export class PageState {
     return hasEvents || hasIncidents || node !== undefined || shard !== undefined || span !== undefined;
   }
 
-  /** When the page last received data, by the daemon's clock. */
+  /** When the page was last up to date, by the daemon's clock. */
   get receivedAt() {
-    if (this.time.file) return this.time.now;
-    let receivedAt = this.connection?.receivedAt ?? 0;
-    if (this.isBlocked) receivedAt = Math.max(receivedAt, answered.at);
-    return this.time.now - (performance.now() - receivedAt);
+    const { time, freshness } = this;
+    if (time.file) return time.now;
+    const streamedAt = freshness.interruptedAt ?? this.connection?.receivedAt ?? 0;
+    const summaryAt = Math.max(streamedAt, freshness.polledAt);
+    const lacksOnlyStatuses = freshness.lacksStatuses && !this.isDisconnected;
+    const receivedAt = lacksOnlyStatuses ? freshness.statusesAt : summaryAt;
+    return time.now - (performance.now() - receivedAt);
   }
 
   /** The label at the right end of an axis. */
@@ -273,7 +285,7 @@ export class PageState {
   /** The time up to which the page has data. */
   knownUntil() {
     if (this.daemonStaleSince !== undefined) return this.daemonStaleSince;
-    return this.isDisconnected ? this.receivedAt : this.time.now;
+    return this.isOutOfDate ? this.receivedAt : this.time.now;
   }
 
   /** [from, to) of the time line: whole minutes or hours that hold the buffer; or the time of a file. */

@@ -19,6 +19,11 @@ export class PageUrl {
     this.page = page;
   }
 
+  /** Whether the URL names an incident that has not been shown yet. */
+  get awaitsIncident() {
+    return this.#linkedIncident !== undefined;
+  }
+
   /** Save the current view in the URL when it has stopped changing. */
   updateSoon() {
     this.#addressBar.writeSoon(this.#currentSearch());
@@ -99,6 +104,7 @@ export class PageUrl {
     this.#linkedIncident = undefined;
     // The user may have left the incident meanwhile.
     if (page.selection.incident !== id) return;
+    page.noteChoice(linked);
     if (this.#needsArchive(linked)) this.#tryArchive(id, linked);
     if (!linked) return;
     if (!page.time.isLive) {

@@ -18,6 +18,8 @@ const SET_BEYOND_MS = 250;
 const CORRECTED_SHARE = 1 / 8;
 /** Playback becomes live this near to the present. */
 const LIVE_WITHIN_MS = 500;
+/** The page's estimate of the daemon's time can be this far behind: a page that polls knows only its whole seconds. */
+const CLOCK_ERROR_MS = 2_000;
 
 /** The middle of the part of [from, to] that the longest window holds. */
 export function visibleMiddle(from, to) {
@@ -74,6 +76,11 @@ export class Time {
 
   get isLive() {
     return this.instant === undefined;
+  }
+
+  /** Whether the shown time is after the daemon's time, or after the end of the file. Only a link leads there. */
+  get isInFuture() {
+    return this.isKnown && this.instant > this.now + CLOCK_ERROR_MS;
   }
 
   /** The instant that the page shows. */

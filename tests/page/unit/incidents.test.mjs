@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
-import { endOf, filtered, isFine, lasts, neighbour, worstOf } from "../../../vizd/page/data/incidents.js";
+import { endOf, filtered, isFine, lasts, neighbour, stepBeside, worstOf } from "../../../vizd/page/data/incidents.js";
 import { Incidents } from "../../../vizd/page/data/known-incidents.js";
 import { partitionLine, sidesOf } from "../../../vizd/page/data/partition.js";
 import { blocksOf, patchesOf, targetText, targetsOf } from "../../../vizd/page/frame/incident-blocks.js";
@@ -180,6 +180,21 @@ test("an open warning is only a strip where it overlaps an outage, whichever beg
     "after 500-600",
     "warning 500-600 strip",
   ]);
+});
+
+test("a selected warning that has ended is only a strip on an outage", () => {
+  const all = blocks(outage("outage", 100, 600), incident("chosen", 200, { to_ms: 300 }));
+  assert.deepEqual(patchesOf(all, "chosen").map(patchText), ["outage 100-600", "chosen 200-300 strip"]);
+});
+
+test("the step beside another one can have the same time", () => {
+  const steps = [step(1), step(5), step(5), step(9)];
+  const indexBeside = (current, at, sign) => steps.indexOf(stepBeside(steps, current, at, sign));
+  assert.deepEqual(
+    [indexBeside(steps[1], 5, 1), indexBeside(steps[2], 5, -1), indexBeside(steps[3], 9, 1)],
+    [2, 1, -1],
+  );
+  assert.deepEqual([indexBeside(undefined, 3, 1), indexBeside(undefined, 7, -1)], [1, 2]);
 });
 
 test("of the warnings that began before an outage, only the newest one has a strip", () => {

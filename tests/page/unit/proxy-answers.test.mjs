@@ -2,11 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { LogReader } from "../../../vizd/page/events/log-reader.js";
-import { ApiError, answered, get } from "../../../vizd/page/net/api.js";
+import { ApiError, answered, dropAnswers, get } from "../../../vizd/page/net/api.js";
 import { BlockDetector } from "../../../vizd/page/net/block-detector.js";
 import { Schedule } from "../../../vizd/page/net/schedule.js";
 import { reloadIfUpgraded } from "../../../vizd/page/net/upgrade.js";
-import { PageState } from "../../../vizd/page/page-state.js";
 
 globalThis.document = { baseURI: "http://127.0.0.1/" };
 
@@ -67,24 +66,20 @@ test("a slow answer counts from its end, with the daemon's time then", async (co
   const body = new ReadableStream({ pull }, { highWaterMark: 0 });
   globalThis.fetch = async () => new Response(body, { headers: { Date: sentAt.toUTCString() } });
   await getStatuses();
-  assert.deepEqual(answered, { at: 6_000, serverMs: sentAt.getTime() + 5_000, tookMs: 5_000 });
+  assert.deepEqual(answered, { at: 6_000, serverMs: sentAt.getTime() + 5_000 });
 });
 
-for (const [tookMs, allowedMs] of [
-  [0, 4_000],
-  [3_000, 7_000],
-  [60_000, 9_000],
-]) {
-  test(`a page that polls has no data ${allowedMs} ms after an answer that took ${tookMs} ms`, (context) => {
-    const page = Object.assign(new PageState(), { liveStream: { connection: { isBlocked: true, isStale: true } } });
-    Object.assign(answered, { at: 0, tookMs });
-    let now = allowedMs - 1;
-    context.mock.method(performance, "now", () => now);
-    assert.equal(page.isDisconnected, false);
-    now += 1;
-    assert.equal(page.isDisconnected, true);
-  });
-}
+test("an answer that was under way at the start of a new log is dropped, and requested again at once", async () => {
+  answerWith(Response.json({ statuses: [] }));
+  const schedule = new Schedule();
+  let isApplied = false;
+  const running = schedule.run("statuses", 10_000, async () => (isApplied = Boolean(await getStatuses())));
+  dropAnswers();
+  await running;
+  let isRepeated = false;
+  schedule.runIfDue("statuses", 10_000, () => (isRepeated = true));
+  assert.deepEqual([isApplied, isRepeated], [false, true]);
+});
 
 test("WebSockets count as blocked until one opens, also while the daemon is down", async () => {
   const detector = new BlockDetector();

@@ -63,9 +63,9 @@ class PageTestCase(SynchronousTestCase):
         self.addCleanup(proxy.close)
         return proxy.port
 
-    def connect(self, node: int = 1, name: str = "node-1") -> Publisher:
+    def connect(self, node: int = 1, name: str = "node-1", token: str | None = None) -> Publisher:
         """Open the stream of a node to ``self.daemon``. It publishes only the events given to ``tell``."""
-        publisher = Publisher(f"127.0.0.1:{self.daemon.grpc_port}", node, name)
+        publisher = Publisher(f"127.0.0.1:{self.daemon.grpc_port}", node, name, token=token)
         publisher.start()
         self.addCleanup(publisher.close, 0)
         return publisher

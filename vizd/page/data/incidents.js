@@ -68,3 +68,10 @@ export function neighbour(incidents, at, sign, id) {
   const others = incidents.filter((incident) => incident.id !== id && (incident.from_ms - at) * sign > 0);
   return sortedBy(others, (incident) => incident.from_ms * sign)[0];
 }
+
+/** The step after the `current` one if `sign` is 1, the one before it if it is -1. Without one, `at` is the place. */
+export function stepBeside(steps, current, at, sign) {
+  // Several steps can have the same time.
+  if (current) return steps[steps.indexOf(current) + sign];
+  return sign > 0 ? steps.find((step) => step.at_ms > at) : steps.findLast((step) => step.at_ms < at);
+}

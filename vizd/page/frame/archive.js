@@ -104,13 +104,13 @@ export async function describeArchive() {
     const text = `This is ${article}${partName(shown)} of a long incident, from the archive. `;
     say(text, missingEnd, ...missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
   } catch (error) {
-    // After a 401, the caller asks for a token.
+    // After a 401, the page asks for a token.
     if (!(error instanceof ApiError) || error.status === 401) throw error;
     say(`The archive can’t show this: ${error.message}. `, live);
   }
 }
 
-const partName = ({ part }) => part.replace("-", " ");
+const partName = ({ part }) => (part === "begin" ? "beginning" : part.replace("-", " "));
 
 /** Return the pieces of a sentence about the times between the parts; none if they overlap. */
 function missingEvents(parts) {

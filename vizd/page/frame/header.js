@@ -1,10 +1,9 @@
 /** The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection. */
-import { endOf } from "../data/incidents.js";
 import { stopsWrites } from "../data/stake.js";
 import { formatClock, formatDate, longZoneName, zone, zoneName } from "../text/clocks.js";
 import { formatDuration } from "../text/numbers.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
-import { headlineOf } from "./headline.js";
+import { headlineOf, lastIncidentOf } from "./headline.js";
 
 /** The rough width of a character of the headline, and of all that is beside it. If it would not fit, it is smaller. */
 const CHARACTER_PX = 13;
@@ -25,7 +24,7 @@ export class Header {
     // The only button of the second line names the last incident.
     onClick(byId("second"), (event) => {
       if (!event.target.closest("button")) return;
-      const last = lastEnded(page.store.incidents);
+      const last = lastIncidentOf(page);
       if (last) page.openIncident(last);
     });
   }
@@ -101,11 +100,13 @@ function drawSecondLine(parts) {
 }
 
 /** The words before the clock. */
-function clockWord({ time, isStale, endedRecording }, at) {
+function clockWord({ time, isStale, isDisconnected, daemonStaleSince, endedRecording }, at) {
   if (endedRecording) return time.isLive ? "Ended" : "";
   if (time.file) return `File of ${formatDate(at)}`;
   if (!time.isLive) return "";
-  return isStale ? "No data since" : "Live";
+  if (!isStale) return "Live";
+  // If only the statuses are out of date, the headline is still that of the present.
+  return isDisconnected || daemonStaleSince !== undefined ? "No data since" : "Stale since";
 }
 
 /** The line below the clock. */
@@ -122,5 +123,3 @@ function spanText({ from_ms, to_ms }, isShort) {
   const duration = formatDuration(to_ms - from_ms);
   return isShort ? duration : `${formatClock(from_ms)} to ${formatClock(to_ms)}, ${duration}`;
 }
-
-const lastEnded = (incidents) => incidents.newestFirst().find((incident) => endOf(incident) !== undefined);

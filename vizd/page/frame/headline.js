@@ -33,6 +33,7 @@ export function headlineOf(/** @type {Page} */ page) {
   if (page.isBeforeBuffer) return withoutData(`Nothing is stored before ${formatClock(page.oldestAt)}.`);
   if (page.isDisconnected && time.file) return withoutData("This file is no longer served.", "Open it again.");
   if (page.isDisconnected && time.isLive) return disconnectedHeadline(page);
+  if (!summary && !time.isLive && page.isOutOfDate) return unloadedHeadline(page);
   if (!summary && time.isLive) return withoutData("Connecting to the daemon.");
   if (!summary) return withoutData(`Loading ${formatClock(time.at)}.`);
   const silences = silenceTexts(page).map((text) => ["text", text]);
@@ -44,6 +45,10 @@ export function headlineOf(/** @type {Page} */ page) {
 export function silenceTexts(/** @type {Page} */ { summary, time }) {
   return (summary?.silences ?? []).map((silence) => silenceText(silence, time.now));
 }
+
+/** The incident that the summary names as the last one; undefined: it names none, or the page does not have it. */
+export const lastIncidentOf = (/** @type {Page} */ { summary, store }) =>
+  summary?.last_incident ? store.incidents.get(summary.last_incident) : undefined;
 
 const withoutStop = (sentence) => sentence.replace(/\.$/, "");
 
@@ -57,10 +62,24 @@ function withoutData(first, rest = "", second = []) {
 
 function disconnectedHeadline(/** @type {Page} */ { time, summary, receivedAt }) {
   const first = `This page has had no data for ${formatDuration(time.now - receivedAt)}.`;
-  if (!summary) return withoutData(first);
+  // A daemon that stops ends the streams of all nodes first. Its last summary then says nothing about them.
+  if (!summary || (!summary.nodes.up && !summary.severity && !summary.stale)) return withoutData(first);
   const rest = `Before that: ${summary.title}`;
   if (summary.stale) return withoutData(first, rest);
   return withoutData(first, rest, [["", `At ${formatClock(receivedAt)}`], ...countsText(summary)]);
+}
+
+function unloadedHeadline(/** @type {Page} */ page) {
+  const first = `${formatClock(page.time.at)} can’t be loaded.`;
+  if (page.isDisconnected) return withoutData(first, "The daemon does not answer.");
+  return withoutData(first, "", [["amber", requestsText(page)]]);
+}
+
+/** Why the statuses are out of date although the summary is not, without a full stop; else an empty string. */
+export function requestsText(/** @type {Page} */ { freshness, isOutOfDate, isDisconnected }) {
+  if (!isOutOfDate || isDisconnected) return "";
+  if (!freshness.statusesError) return "Nodes and shards are out of date: the daemon’s answer is late";
+  return `Nodes and shards are out of date: ${freshness.statusesError}. If a login has expired, reload the page`;
 }
 
 /**
@@ -77,12 +96,13 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
 
   const second = [];
   if (severity) second.push(["b", severity]);
-  for (const warning of [...warningsOf(page), ...truncationsOf(page)]) second.push(["amber", warning]);
+  const warnings = [requestsText(page), ...warningsOf(page), ...truncationsOf(page)];
+  for (const warning of warnings.filter(Boolean)) second.push(["amber", warning]);
   second.push(...silences);
   if (outage) second.push(["text", withoutStop(outage)]);
   if (also) {
     // During a problem, it says how long that has lasted. Otherwise it names the last incident, which a click opens.
-    const style = severity ? "" : "button";
+    const style = lastIncidentOf(page) ? "button" : "";
     second.push([style, withoutStop(also)]);
   }
   if (severity) second.push(...countsText(summary));

@@ -27,8 +27,7 @@ export function askForToken(onEntered) {
       return;
     }
     token.set(text);
-    dialog.onclose = null;
-    dialog.close();
+    closePrompt();
     onEntered();
   });
   dialog.replaceChildren(form);
@@ -38,4 +37,10 @@ export function askForToken(onEntered) {
   dialog.onclose = () => dialog.showModal();
   dialog.showModal();
   field.focus();
+}
+
+export function closePrompt() {
+  const dialog = /** @type {HTMLDialogElement} */ (byId("token"));
+  dialog.onclose = null;
+  dialog.close();
 }

@@ -22,7 +22,7 @@ import {
   showEach,
 } from "../ui/dom.js";
 import { measurer, shortNamesOf } from "../ui/fitted-names.js";
-import { headlineOf, silenceTexts } from "./headline.js";
+import { headlineOf, requestsText, silenceTexts } from "./headline.js";
 
 /** More nodes leave no room for the headline: only those with a problem are shown then. */
 const MAX_NODES = 6;
@@ -143,9 +143,12 @@ export class Wall {
   }
 
   #drawFooter(outage) {
-    const { summary } = this.page;
+    const { summary, isDisconnected } = this.page;
     const silences = silenceTexts(this.page).map((text) => `${text}.`);
-    const notes = [...silences, outage, summary?.also ?? ""].join(" ");
+    const failure = requestsText(this.page);
+    // In an old summary, "5 s ago" is no longer true.
+    const also = isDisconnected ? "" : summary?.also;
+    const notes = [failure && `${failure}.`, ...silences, outage, also].filter(Boolean).join(" ");
     setTexts(this.footer, notes, clusterAndTime(this.page));
   }
 }

@@ -22,6 +22,14 @@ const FIELDS = {
   health: "status",
 };
 
+/** How each incident file begins, and each report. */
+const FILE_START = "norikvIN";
+const REPORT_START = "# ";
+
+export const isIncidentFile = async (blob) => (await blob.slice(0, FILE_START.length).text()) === FILE_START;
+
+export const isReport = (text) => text.startsWith(REPORT_START);
+
 /** Whether `isFromDaemon` knows the answers of `path`. It does not know the paths of single incidents. */
 export const canCheck = (path) => Object.hasOwn(FIELDS, path);
 

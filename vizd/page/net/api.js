@@ -1,5 +1,5 @@
 /** HTTP requests to the daemon, with their timeout and the token. `requests.js` helps views to repeat them. */
-import { canCheck, isFromDaemon } from "./answer-check.js";
+import { canCheck, isFromDaemon, isIncidentFile, isReport } from "./answer-check.js";
 import { token } from "./token.js";
 
 /** A request fails if no data arrives for this time. A long answer on a slow link can take any time. */
@@ -11,7 +11,7 @@ const MAX_CHECKS = 120;
 /** As in the daemon, a range that has ended this long ago is about the past. */
 const PRESENT_MS = 5_000;
 /** The daemon's error codes after which a view does not repeat its request. Others can end with a restart. */
-const PERMANENT_CODES = ["parameter", "not_found", "gone", "UNAUTHENTICATED"];
+const PERMANENT_CODES = ["parameter", "not_found", "gone"];
 
 /**
  * A failed request: `status` is the HTTP status (0: no usable answer), and `message` and `code` are from the body.
@@ -35,11 +35,25 @@ export class ApiError extends Error {
   }
 }
 
-/**
- * The last answer with data of the daemon: when it was complete, by `performance.now()`, the daemon's time then, and how
- * long its request took. All are in ms.
- */
-export const answered = { at: -Infinity, serverMs: NaN, tookMs: 0 };
+/** The answer may be about a log that the daemon no longer has. The request can be repeated at once. */
+export class DroppedAnswer extends ApiError {
+  constructor() {
+    super(0, "the daemon has started a new log");
+  }
+}
+
+const foreignAnswer = () => new ApiError(0, "the answer is not from the daemon");
+
+/** The last answer with data of the daemon: when it was complete, by `performance.now()`, and the daemon's time then. */
+export const answered = { at: -Infinity, serverMs: NaN };
+
+/** How often `dropAnswers` was called. */
+let drops = 0;
+
+/** Let each `get` that is under way throw DroppedAnswer. */
+export function dropAnswers() {
+  drops += 1;
+}
 
 /**
  * GET `path`, relative to the page, with the parameters that are not undefined. Throws ApiError, or AbortError if
@@ -50,29 +64,46 @@ export async function get(path, parameters = {}, signal = undefined) {
     const clockOffsetMs = Date.parse(response.headers.get("Date")) - headersAt;
     return { answer: await response.json(), clockOffsetMs };
   };
-  const requestedAt = performance.now();
+  const dropsBefore = drops;
   const { answer, clockOffsetMs } = await request(path, read, { parameters, signal });
+  if (drops !== dropsBefore) throw new DroppedAnswer();
   if (!canCheck(path)) return answer;
-  if (!isFromDaemon(path, answer)) throw new ApiError(0, "the answer is not from the daemon");
+  if (!isFromDaemon(path, answer)) throw foreignAnswer();
   answered.at = performance.now();
   answered.serverMs = answered.at + clockOffsetMs;
-  answered.tookMs = answered.at - requestedAt;
   return answer;
+}
+
+/** Send one request, also with a token that was refused. Return whether the daemon has answered it with data. */
+export async function isTokenAccepted() {
+  try {
+    const answer = await send("api/stats", (response) => response.json());
+    return isFromDaemon("api/stats", answer);
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return false;
+  }
 }
 
 /** The parameters `from` and `to` for a range that includes [from, to]. The daemon accepts only whole numbers. */
 export const rangeParameters = (from, to) => ({ from: Math.floor(from), to: Math.ceil(to) });
 
-/** GET `path` as text. Throws ApiError. */
-export const getText = (path) => request(path, (response) => response.text());
+/** GET the report of an incident, as Markdown. Throws ApiError. */
+export async function getReport(id) {
+  const text = await request(`api/incidents/${id}/report`, (response) => response.text());
+  if (!isReport(text)) throw foreignAnswer();
+  return text;
+}
 
 /**
- * GET `path`, save the answer as a file, and return its name. `progress` gets the bytes so far, and `waiting` is called
- * while the daemon is alive but sends none. Throws ApiError.
+ * GET the file of an incident, save it, and return its name, which includes the `part` of a long incident. `progress`
+ * gets the bytes so far, and `waiting` is called while the daemon is alive but sends none. Throws ApiError.
  */
-export async function download(path, progress, waiting) {
+export async function downloadFile(id, { part = undefined, progress, waiting }) {
   const read = async (response) => ({ headers: response.headers, blob: await response.blob() });
-  const { headers, blob } = await request(path, read, { progress, waiting });
+  const options = { parameters: { part }, progress, waiting };
+  const { headers, blob } = await request(`api/incidents/${id}/file`, read, options);
+  if (!(await isIncidentFile(blob))) throw foreignAnswer();
   const name = /filename="(.+?)"/.exec(headers.get("Content-Disposition"))?.[1] ?? "incident.vizd";
   const link = document.createElement("a");
   link.href = URL.createObjectURL(blob);
@@ -101,11 +132,17 @@ async function receiveAll(response, arrived) {
   return new Response(readable, response);
 }
 
+/** As `send`, unless the token was refused: the daemon limits how often an address may send an invalid one. */
+async function request(path, read, options = {}) {
+  if (token.isRefused) throw new ApiError(401, "the daemon asks for a token", "UNAUTHENTICATED");
+  return send(path, read, options);
+}
+
 /**
  * GET `path`, and return what `read` makes of the response and the time at which its headers arrived.
  * @param {{parameters?: object, signal?: AbortSignal, progress?: (bytes: number) => void, waiting?: () => void}} options
  */
-async function request(path, read, options = {}) {
+async function send(path, read, options = {}) {
   const { parameters = {}, signal, progress, waiting } = options;
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
@@ -133,8 +170,11 @@ async function request(path, read, options = {}) {
   } finally {
     silence.stop();
   }
-  // If the user has entered another token meanwhile, try again with that one.
-  if (needsToken(refusal) && token.get() !== sentToken) return request(path, read, options);
+  if (needsToken(refusal)) {
+    // If the user has entered another token meanwhile, try again with that one.
+    if (token.get() !== sentToken) return request(path, read, options);
+    token.onRefused();
+  }
   throw new ApiError(errorStatus(response, refusal), refusal.message ?? `HTTP ${response.status}`, refusal.code);
 }
 

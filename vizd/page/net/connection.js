@@ -70,8 +70,9 @@ export class Connection {
     return this.#pings.roundTripMs;
   }
 
-  /** Connect now, without waiting for the next retry. */
+  /** Connect now, without waiting for the next retry. A refused token is not sent again. */
   open() {
+    if (token.isRefused) return;
     this.#drop();
     this.retryAt = undefined;
     this.#socketCreatedAt = performance.now();

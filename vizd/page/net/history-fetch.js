@@ -70,9 +70,11 @@ export class HistoryFetch {
    */
   async #caughtUp(cluster) {
     let { change, statuses, hasGap } = cluster;
+    this.page.fetches.checkLog(change);
     for (let tries = 0; change < this.page.store.change && tries < CATCH_UP_TRIES; tries++) {
       const since = await get("api/cluster", { after: change });
       change = since.change;
+      this.page.fetches.checkLog(change);
       hasGap ||= since.truncated;
       statuses = [...statuses, ...since.statuses];
     }

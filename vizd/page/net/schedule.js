@@ -1,5 +1,5 @@
 /** Repeats requests at their intervals. Each kind of request has a name, and only one of a kind runs at a time. */
-import { ApiError } from "./api.js";
+import { ApiError, DroppedAnswer } from "./api.js";
 
 /** After an error, a request with a long interval is repeated sooner: after this time. */
 const MAX_RETRY_MS = 30_000;
@@ -11,8 +11,6 @@ export class Schedule {
   #dueAt = new Map();
   /** By name, the interval with which a request was last run. */
   #intervalsMs = new Map();
-  /** @type {() => void} called when the daemon asks for a token */
-  onUnauthorized;
 
   /** Call `request` if it is due. It is due again `everyMs` after it has ended, or when its interval becomes shorter. */
   runIfDue(name, everyMs, request) {
@@ -31,8 +29,7 @@ export class Schedule {
       await request();
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.status === 401) this.onUnauthorized();
-      waitMs = Math.min(everyMs, MAX_RETRY_MS);
+      waitMs = error instanceof DroppedAnswer ? 0 : Math.min(everyMs, MAX_RETRY_MS);
     } finally {
       this.#dueAt.set(name, performance.now() + waitMs);
     }

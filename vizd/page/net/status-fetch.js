@@ -4,7 +4,7 @@
  * The summary arrives over the stream, but the statuses that it counts have to be requested. So a new summary is held
  * back until they are there. Otherwise the headline would contradict the rows below it.
  */
-import { get } from "./api.js";
+import { ApiError, DroppedAnswer, get } from "./api.js";
 
 /** The usual interval of the request for statuses that have changed. */
 export const STATUSES_EVERY_MS = 1_000;
@@ -32,24 +32,51 @@ export class StatusFetch {
     const after = store.change;
     // Only these groups: the answer may be too old for summaries that arrive while it is on its way.
     const groups = [...this.#heldGroups];
-    const answer = await get("api/cluster", { after });
+    const requestedAt = performance.now();
+    const answer = await this.#ask(after);
     if (store.change !== after) {
       // The whole history was replaced meanwhile, so the answer does not continue it.
       this.#fetchSoon();
       return;
     }
+    page.fetches.checkLog(answer.change);
+    const wasLacking = page.freshness.lacksStatuses;
     store.applyStatuses(answer);
+    page.freshness.statusesReceived(requestedAt, performance.now());
     this.#release(groups);
     const isFirstAnswer = after === undefined;
     if (isFirstAnswer) page.invalidate();
-    else if (answer.statuses.length) page.changed();
+    else if (answer.statuses.length || wasLacking) page.changed();
+  }
+
+  async #ask(after) {
+    const { page } = this;
+    try {
+      return await get("api/cluster", { after });
+    } catch (error) {
+      if (error instanceof ApiError && !(error instanceof DroppedAnswer)) {
+        page.freshness.statusesFailed(error.message, performance.now());
+        // The next request decides whether the page is stale, so it must follow soon.
+        page.fetches.endCalm();
+      }
+      throw error;
+    }
+  }
+
+  /** Drop the messages that are held back. */
+  forget() {
+    this.#heldGroups.clear();
   }
 
   /** Fetch the statuses, and then call `show` for a summary that counts newer ones than the page has. */
   showAfterFetch(show) {
     const group = [show];
     this.#heldGroups.add(group);
-    setTimeout(() => this.#release([group]), MAX_WAIT_MS);
+    const heldAt = performance.now();
+    setTimeout(() => {
+      if (this.#heldGroups.has(group)) this.page.freshness.summaryIsAhead(heldAt);
+      this.#release([group]);
+    }, MAX_WAIT_MS);
     this.#fetchSoon();
   }
 

@@ -7,6 +7,10 @@ const storageKey = () => `norikv-viz-token ${daemonPath()}`;
 let ownToken = "";
 
 export const token = {
+  /** Whether the daemon has refused this token, or the lack of one. No request is sent then, except `isTokenAccepted`. */
+  isRefused: false,
+  /** Called for each refusal, whichever request it answers. */
+  onRefused: () => {},
   get() {
     try {
       return sessionStorage.getItem(storageKey()) || ownToken;

@@ -238,7 +238,7 @@ export class Nodes {
     const { page } = this;
     const { time } = page;
     if (this.pointer.span) return "Release to compare.";
-    if (page.fetches.plots.isLoading) return "Loading.";
+    if (page.fetches.plots.isLoading) return page.loadingText;
     if (time.hover !== undefined) return `at ${formatClock(time.hover)}`;
     if (page.isStale && time.isLive) return `as of ${formatClock(page.knownUntil())}`;
     return page.store.series.reported.size ? "" : "No fsyncs or requests to plot.";

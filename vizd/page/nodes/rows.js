@@ -24,6 +24,7 @@ import { isThin } from "../ui/layout.js";
 const LOW_ROW = 60;
 /** The look of a node whose verdict has not arrived yet. */
 const LOADING = { colour: "", word: "loading", glyph: "connected" };
+const NOT_LOADED = { colour: "", word: "not known", glyph: "nodata" };
 
 export class Rows {
   constructor(/** @type {Page} */ page, pointer) {
@@ -99,7 +100,8 @@ export function rowState(/** @type {Page} */ page, node, at) {
   const { readouts, time } = page;
   const shown = readouts.find(({ id }) => id === node.id) ?? node;
   const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
-  const look = isLoading ? LOADING : lookWithFault(shown);
+  const lookWithoutVerdict = page.isOutOfDate ? NOT_LOADED : LOADING;
+  const look = isLoading ? lookWithoutVerdict : lookWithFault(shown);
   const isOld = page.isStale && time.isLive;
   const word = isWell(shown) && isOld ? "was up" : look.word;
   const age = problemAge(shown, look, time.hover ?? at);

@@ -68,7 +68,7 @@ export class Comparison {
     const { body } = this.changes;
     if (!this.#timelines) {
       const failed = this.#latest.find((request) => request.failureText);
-      const text = failed?.failureText ?? "Loading.";
+      const text = failed?.failureText ?? this.page.loadingText;
       rebuild(body, text, () => [element("p", text)]);
       return;
     }

@@ -68,7 +68,10 @@ class OneNode {
       setText(this.heading.second, "The log has nothing about this node.");
       return;
     }
-    setText(this.heading.second, page.lacksVerdicts ? "Loading." : roleText(node, model, page.store.clusterHistory));
+    setText(
+      this.heading.second,
+      page.lacksVerdicts ? page.loadingText : roleText(node, model, page.store.clusterHistory),
+    );
     this.#drawMeasures(node, model.at);
     const incidents = page.store.incidents.hourBefore(model.at).filter((incident) => incident.nodes.includes(id));
     setHidden(this.incidents.root, !incidents.length);

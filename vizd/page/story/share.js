@@ -1,5 +1,6 @@
 /** The menu that hands an incident to somebody else: it copies its report or a link, or saves its file. */
-import { ApiError, download, getText } from "../net/api.js";
+import { ApiError, downloadFile, getReport } from "../net/api.js";
+import { archivedFile } from "../net/page-path.js";
 import { formatBytes } from "../text/numbers.js";
 import { byId, copyText, onClick, setAttribute, setText } from "../ui/dom.js";
 
@@ -56,7 +57,7 @@ export class Share {
     const incident = this.#incident;
     if (!incident) return;
     await this.#attempt("Not copied", async () => {
-      const report = await getText(`api/incidents/${incident.id}/report`);
+      const report = await getReport(incident.id);
       if (await copyText(report)) return `Report copied: ${incident.title}`;
       return `The browser does not allow copying: run vizctl report ${incident.id}`;
     });
@@ -72,7 +73,8 @@ export class Share {
     showProgress(0);
     try {
       await this.#attempt("Not saved", async () => {
-        const name = await download(`api/incidents/${incident.id}/file`, showProgress, showWaiting);
+        const part = archivedFile()?.part;
+        const name = await downloadFile(incident.id, { part, progress: showProgress, waiting: showWaiting });
         return `Saved as ${name}.`;
       });
     } finally {

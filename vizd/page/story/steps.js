@@ -38,6 +38,8 @@ export class Steps {
   draw(incident, { isNarrow }) {
     const { page } = this;
     const numbered = incident.steps.map((step, index) => ({ step, number: index + 1 }));
+    // A link or a key can lead to a step that is folded away.
+    if (incident.steps.slice(FIRST_STEPS, -LAST_STEPS).includes(page.step)) this.#allStepsOf = incident.id;
     const isCut = numbered.length > MAX_STEPS && this.#allStepsOf !== incident.id;
     const shown = isCut ? [...numbered.slice(0, FIRST_STEPS), ...numbered.slice(-LAST_STEPS)] : numbered;
     this.#drawMoreButton(numbered.length - shown.length, incident.omitted.steps);
