@@ -8,8 +8,8 @@ from typing import Any
 
 from selenium.webdriver import Keys
 
-from tests.support.events.decoded import fsyncs
-from tests.support.folds.logged_cluster import LoggedCluster
+from tests.support.events.decoded import fsyncs, window_event
+from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.page.case import STOPPED_SERVER, PageTestCase
 from tests.support.page.event_table import EventTable
@@ -33,12 +33,13 @@ class FileTests(PageTestCase):
                 cluster.kill(2)
         self.content = serve_log(cluster.log, cluster.folds).get("/api/export").body
 
-    def open_file(self, content: bytes) -> Any:
+    def open_file(self, content: bytes, query: str = "") -> Any:
         file = Path(self.mktemp())
         file.write_bytes(content)
         self.command = RunningCommand("--json", "open", "--no-browser", str(file))
         self.addCleanup(self.command.kill)
-        page = self.open("/?zone=utc", int(json.loads(self.command.stdout.readline())["url"].split(":")[2][:-1]))
+        port = int(json.loads(self.command.stdout.readline())["url"].split(":")[2][:-1])
+        page = self.open(f"/?zone=utc{query}", port)
         page.wait_for("the incident is shown", lambda: page.find(".step") and page.text("#clock"))
         return page
 
@@ -58,6 +59,35 @@ class FileTests(PageTestCase):
         page.wait_for("the end is shown", lambda: page.text("#clock") == "05:47:20")
         page.press("?")
         self.assertNotRegex(page.wait_for("the keys are shown", lambda: page.text("#help")), "(?i)notif|present")
+
+    def test_a_link_to_a_time_after_its_end_shows_its_end(self) -> None:
+        page = self.open_file(self.content, f"&at={START_MS + 3_600_000}")
+        page.wait_for("the death is shown", lambda: "Node 2 died" in page.part("headline"))
+        self.assertEqual((page.mode, page.text("#clock")), ("live", "05:47:20"))
+
+    def test_a_link_to_a_step_that_is_folded_away_shows_it(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(*range(1, 8))
+        for node in range(2, 8):
+            for change in (cluster.kill, cluster.restart):
+                change(node)
+                cluster.wait(3)
+        served = serve_log(cluster.log, cluster.folds)
+        [incident] = served.json("/api/incidents")["incidents"]
+        self.assertGreater(len(incident["steps"]), 10)
+        link = f"&incident={incident['id']}&at={incident['steps'][5]['at_ms']}"
+        page = self.open_file(served.get("/api/export").body, link)
+        page.wait_for("step 6 is marked", lambda: page.text(".step[aria-current=time] .number") == "6")
+
+    def test_a_node_with_one_write_in_four_seconds_has_a_rate(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1, 2)
+        cluster.kill(2)
+        for second in range(40):
+            write = window_event("Lsm.Operations", 1, 0, cluster.now_ms, node=1, writes_begun=1, writes_ended=1)
+            cluster.happen([] if second % 4 else [write], length_ms=1_000)
+        page = self.open_file(serve_log(cluster.log, cluster.folds).get("/api/export").body, "&measure=engineWrites")
+        page.wait_for("it is about 0.25/s", lambda: page.text("#rows [data-node='1'] .value") in ("0.2/s", "0.3/s"))
 
     def test_the_table_of_events_reads_the_file_to_its_end(self) -> None:
         page = self.open_file(self.content)

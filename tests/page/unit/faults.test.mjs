@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { absentSince, faultsOf, lacksSpare } from "../../../vizd/page/data/faults.js";
-import { Store } from "../../../vizd/page/data/store.js";
 import { dayText, formatShare, markOf } from "../../../vizd/page/text/availability.js";
 
 const step = (at_ms, subject, over = false) => ({ at_ms, subject, over, text: "Text." });
@@ -43,17 +42,6 @@ test("a day has the mark of its worst time, and is never good without evidence",
   assert.deepEqual(days.map(markOf), ["no", "risk", "unknown", "partly", "yes"]);
   assert.equal(dayText({ with_writes_ms: 5_000, at_risk_ms: 1 }), "With writes 5 s. Probably no writes < 1 s.");
   assert.deepEqual([0.999999, 0.29, 1].map(formatShare), ["99.99 %", "29 %", "100 %"]);
-});
-
-test("the cluster stores the sum of its nodes, without the step that is not over", () => {
-  const store = new Store();
-  const counts = new Proxy({}, { get: () => [1, 1, 1] });
-  const nodes = [
-    { node: 1, fsyncs: [10, 20, 1], engine_writes: [50, 70, 1] },
-    { node: 2, fsyncs: [null, 10, 1] },
-  ];
-  store.series.take({ from: 1_000, step_ms: 1_000, counts, nodes });
-  assert.deepEqual(store.storedRates(3_500), { fsyncs: 20, engineWrites: 60, writes: NaN });
 });
 
 test("in a partition, a shard has lost the replicas that are not on the side of its leader", () => {

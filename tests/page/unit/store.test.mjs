@@ -180,13 +180,6 @@ test("the storage details are those of an open node", () => {
   assert.equal(storage.caches.get("block"), 0.91);
 });
 
-test("the rate is computed from the newest complete seconds", () => {
-  const of = store();
-  of.series.take(timeline(BASE, 1_000, [100, 200, 300, 400, 7]));
-  assert.equal(of.eventRate(BASE + 4_500), 300);
-  assert.ok(Number.isNaN(new Store().eventRate(BASE)));
-});
-
 test("a heat beyond the limit adds no slot and no level, and known heats still change", () => {
   const storage = new Storage(2);
   for (let shard = 0; shard < 40_000; shard++) storage.fold(heat(2, 1, 0, 0.5, shard), BASE);

@@ -24,7 +24,7 @@ export function fineTimeline(batches, coarse, stepMs) {
     const { fsyncsMs, pressure } = measurements.get(coarseNode.node);
     const fineNode = { node: coarseNode.node, ...percentiles(fsyncsMs, length), pressure };
     // The daemon's rates hold for each of the shorter steps.
-    for (const name of [STORAGE_FIELDS.fsyncs, ...Object.values({ ...REQUEST_FIELDS, ...REPORT_FIELDS })]) {
+    for (const name of [STORAGE_FIELDS.fsyncs, "coverage", ...Object.values({ ...REQUEST_FIELDS, ...REPORT_FIELDS })]) {
       fineNode[name] = coarseNode[name] && repeated(coarseNode[name]);
     }
     // The last step of `coarse` has no rate of fsyncs until it is over, but shorter steps in it can be over.
@@ -34,7 +34,7 @@ export function fineTimeline(batches, coarse, stepMs) {
     }
     return fineNode;
   });
-  return { from: coarse.from, step_ms: stepMs, counts, nodes };
+  return { from: coarse.from, step_ms: stepMs, measuredStepMs: coarse.step_ms, counts, nodes };
 }
 
 /** By node, for each step: the durations of all its fsyncs, and its highest write pressure. */

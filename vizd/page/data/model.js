@@ -7,6 +7,7 @@ import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
 import { RATE_FIELDS } from "./measures.js";
 import { sidesIn } from "./partition.js";
+import { countedRate, reportedRate } from "./rates.js";
 import { REPORT_FIELDS } from "./series.js";
 
 /** How each verdict about a node is shown. The severities 1 and 2 are for nodes that are up; see `severityOf`. */
@@ -121,13 +122,18 @@ function shardAt(clusterHistory, id, judgedAt, movesAt, problem) {
 }
 
 /** A node of the model. `status` is the result of `ClusterHistory.verdict`. A measure without a value is NaN. */
-function nodeAt(/** @type {Sources} */ { store }, label, at, status) {
+function nodeAt(/** @type {Sources} */ sources, label, at, status) {
+  const { store } = sources;
   const { id } = label;
   const { series, fsyncLimitMs, writePressure } = store;
   const look = lookOf(status?.value);
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
   const pressure = last("pressure", PRESSURE_HOLDS_MS);
   const reportHoldsMs = REPORT_HOLDS_MS + series.stepMs;
+  const reported = (field) => (look.sendsData ? reportedRate(series, id, field, at) : NaN);
+  // A watcher has no counters of the engines, so a step without them is not idle.
+  const isCounting = look.sendsData && !label.isWatched;
+  const counted = (field) => (isCounting ? countedRate(sources, id, field, at, reportHoldsMs) : NaN);
   const p99 = look.sendsData ? series.lastP99(id, at) : NaN;
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limits.get(id);
@@ -147,6 +153,12 @@ function nodeAt(/** @type {Sources} */ { store }, label, at, status) {
     latency: last("latency", LATENCY_HOLDS_MS),
     ...Object.fromEntries(RATE_FIELDS.map((field) => [field, last(field)])),
     ...Object.fromEntries(Object.keys(REPORT_FIELDS).map((field) => [field, last(field, reportHoldsMs)])),
+    // Failures keep their newest value: a mean would still show them after their end.
+    requests: reported("requests"),
+    writes: reported("writes"),
+    reads: reported("reads"),
+    engineWrites: counted("engineWrites"),
+    engineReads: counted("engineReads"),
   };
 }
 

@@ -38,6 +38,8 @@ export const REPORT_FIELDS = {
   engineWrites: "engine_writes",
 };
 const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS, ...REPORT_FIELDS };
+/** The numbers that stand for the `coverage` of a node in a step. */
+export const COVERAGE = { complete: 0, lossy: 1, disconnected: 2 };
 /** The types of events, as the `counts` of an answer name them. */
 export const TYPES = Object.values(EVENT_TYPES).map((type) => type.countName);
 /** Unless the caller says otherwise, a value counts as current for this long. Nodes report only every few seconds. */
@@ -49,6 +51,8 @@ export class Series {
   /** Increases with each change. */
   version = 0;
   stepMs = 1_000;
+  /** The length of the steps in which the daemon has measured the rates. `fineTimeline` divides them. */
+  measuredStepMs = 1_000;
   /** The oldest stored step, and the one after the newest. A step is a time divided by `stepMs`. */
   first = 0;
   end = 0;
@@ -67,6 +71,7 @@ export class Series {
   clear(stepMs) {
     this.version += 1;
     this.stepMs = stepMs;
+    this.measuredStepMs = stepMs;
     this.first = 0;
     this.end = 0;
     this.nodes = new Map();
@@ -101,6 +106,7 @@ export class Series {
       this.first = from;
       this.end = from;
     }
+    this.measuredStepMs = answer.measuredStepMs ?? answer.step_ms;
     this.#extend(Math.min(this.first, from), Math.max(this.end, from + count));
     for (const type of TYPES) this.#write(this.counts[type], from, answer.counts[type]);
     for (const item of answer.nodes) this.#writeNode(item, from);
@@ -129,6 +135,9 @@ export class Series {
       this.#write(columns[field], from, values);
       if (values.some((value) => value !== null)) this.reported.add(field);
     }
+    columns.coverage ??= emptyColumn();
+    const statuses = (item.coverage ?? []).map((status) => COVERAGE[status]);
+    this.#write(columns.coverage, from, statuses);
   }
 
   /** Store `values` from the step `from` on. Steps before the stored range are skipped: newer ones have their places. */
@@ -141,6 +150,18 @@ export class Series {
   /** The newest stored step that is not after `at`. */
   newest(at) {
     return Math.min(this.end - 1, Math.floor(at / this.stepMs));
+  }
+
+  /** The `first` step of the measured one that contains `step`, and the steps just `before` and `after` that. */
+  measuredStep(step) {
+    const parts = this.measuredStepMs / this.stepMs;
+    const first = Math.floor(step / parts) * parts;
+    return { first, before: first - 1, after: first + parts };
+  }
+
+  /** Whether an answer has had the array of this field for a node. */
+  has(node, field) {
+    return this.nodes.get(node)?.[field] !== undefined;
   }
 
   /** The value of a step; NaN: none. */
@@ -188,17 +209,6 @@ export class Series {
   values(node, field, from, to) {
     const values = this.steps(Math.ceil(from / this.stepMs), to).map((step) => this.value(node, field, step));
     return values.filter((value) => !Number.isNaN(value));
-  }
-
-  /** The mean of a rate in the whole steps of [from, to), summed over the nodes; NaN if there is no such step. */
-  totalRate(field, from, to) {
-    // Steps without data have the count NaN, and must not lower the mean.
-    const steps = this.steps(Math.ceil(from / this.stepMs), to - this.stepMs).filter((step) => this.count(step) >= 0);
-    let total = 0;
-    for (const node of this.nodes.keys()) {
-      for (const step of steps) total += this.value(node, field, step) || 0;
-    }
-    return total / steps.length;
   }
 
   /** The highest value of all nodes in [from, to); 0: none. */

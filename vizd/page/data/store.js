@@ -5,7 +5,6 @@ import { EVENT_TYPES } from "../text/event-texts.js";
 import { ClusterHistory, FORGOTTEN } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
 import { Incidents } from "./known-incidents.js";
-import { mean, sum } from "./lists.js";
 import { Series } from "./series.js";
 import { WritePressure } from "./write-pressure.js";
 
@@ -14,10 +13,6 @@ const MAX_STREAMED_MOVES = 5_000;
 /** A timestamp is trusted from this long before its window to this long after it. Otherwise the node's clock is off. */
 const TRUSTED_BEFORE_MS = 10_000;
 const TRUSTED_AFTER_MS = 1_000;
-/** The rate of fsyncs is the mean over this time, so that the number does not change too fast to read. */
-const FSYNC_MEAN_MS = 10_000;
-/** The rate of events is the mean of this many steps. */
-const RATE_STEPS = 3;
 
 export class Store {
   coverage = new Coverage();
@@ -86,33 +81,6 @@ export class Store {
     this.series.clear(1_000);
     this.overview.clear(10_000);
     this.incidents.clear();
-  }
-
-  /** The events per second in the steps before the one that contains `at`; NaN: not known. */
-  eventRate(at) {
-    const { series } = this;
-    const counts = Array.from({ length: RATE_STEPS }, (_, index) => series.count(series.newest(at) - 1 - index));
-    return (mean(counts.filter((count) => !Number.isNaN(count))) / series.stepMs) * 1_000;
-  }
-
-  /**
-   * `{fsyncs, engineWrites, writes}`: what the cluster stores per second, at `at`. A rate is NaN if no node has reported it.
-   * A watched node reports its requests every few seconds, so its newest report counts.
-   */
-  storedRates(at) {
-    const { series } = this;
-    // The newest step is not complete yet.
-    const to = Math.min(at, series.range[1] - series.stepMs);
-    const from = to - Math.max(FSYNC_MEAN_MS, 2 * series.stepMs);
-    const isLate = this.coverage.isLate(from, to);
-    const rateOf = (field) => (series.reported.has(field) && !isLate ? series.totalRate(field, from, to) : NaN);
-    const reports = [...series.nodes.keys()].map((node) => series.lastValue(node, "writes", at));
-    const writes = reports.filter((report) => !Number.isNaN(report));
-    return {
-      fsyncs: rateOf("fsyncs"),
-      engineWrites: rateOf("engineWrites"),
-      writes: writes.length ? sum(writes) : NaN,
-    };
   }
 
   /** The events of a forgotten node must not appear under the name of the next node with its number. */

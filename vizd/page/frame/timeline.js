@@ -2,6 +2,7 @@
  * The time line: the whole buffer, with a block for each incident, a curve of the events per second, and a frame around
  * the window of the plots. The user drags on it to see an earlier time. Lengths are CSS pixels.
  */
+import { eventRate } from "../data/rates.js";
 import { clamp } from "../data/lists.js";
 import { formatClock } from "../text/clocks.js";
 import { formatCount } from "../text/numbers.js";
@@ -80,8 +81,9 @@ export class Timeline {
     if (emptyWidth > LEAST_HATCH_PX) {
       hatch(context, 0, rateTop, emptyWidth, rateBottom - rateTop, theme.line, NO_DATA_HATCH);
     }
+    // Also for an empty log, to remove the buttons of the log before it.
+    drawBlocks(context, page, layout);
     if (!page.isEmpty) {
-      drawBlocks(context, page, layout);
       this.#paintRate(context, layout);
       // The table of events covers the plots, so their window would say nothing.
       if (page.selection.hasEvents) this.#paintShownTime(context, layout);
@@ -139,8 +141,8 @@ export class Timeline {
   }
 
   #drawRateText({ left, width }) {
-    const { sizes, isEmpty, store, time } = this.page;
-    const rate = isEmpty ? 0 : store.eventRate(time.at);
+    const { sizes, isEmpty, time } = this.page;
+    const rate = isEmpty ? 0 : eventRate(this.page, time.at);
     if (!Number.isNaN(rate)) this.#lastRate = rate;
     const hasRoom = sizes.total > sizes.x + width;
     const text = hasRoom && !Number.isNaN(this.#lastRate) ? `${formatCount(Math.round(this.#lastRate))} events/s` : "";

@@ -4,6 +4,7 @@
  */
 import { endOf } from "../data/incidents.js";
 import { areAllWatched } from "../data/model.js";
+import { storedRates } from "../data/rates.js";
 import { formatClock } from "../text/clocks.js";
 import { formatCount, formatRate } from "../text/numbers.js";
 import { add, element, onClick, part, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
@@ -57,8 +58,8 @@ export class CalmStory {
   }
 
   #drawStored(/** @type {Model} */ { at, nodes }) {
-    const { store, isStale, summary } = this.page;
-    const rates = store.storedRates(at);
+    const { isStale, summary } = this.page;
+    const rates = storedRates(this.page, at);
     // Fsyncs only stand in for writes that the nodes do not count.
     if (rates.engineWrites >= 0) rates.fsyncs = NaN;
     const fields = areAllWatched(nodes) ? ["writes"] : Object.keys(STORED);
@@ -73,7 +74,7 @@ export class CalmStory {
   /** The text below the incidents. It says "none" only when the daemon has answered, and not during a problem. */
   #noneText(at, hasEnded) {
     const { isStale, oldestAt, store, summary } = this.page;
-    if (!summary || !store.incidents.isLoaded) return "Loading.";
+    if (!summary || !store.incidents.isLoaded) return this.page.loadingText;
     if (summary.severity) return "The problem above has no incident yet. One opens if it lasts.";
     if (hasEnded || !oldestAt) return "";
     if (isStale) return `None from ${formatClock(oldestAt)} to ${formatClock(at)}.`;

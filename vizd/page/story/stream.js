@@ -3,6 +3,7 @@
  * with that type. The rates are those of the plots and the events are from the page's stream, so it requests nothing.
  */
 import { mean, sortedBy } from "../data/lists.js";
+import { isPartial } from "../data/rates.js";
 import { TYPES } from "../data/series.js";
 import { formatTenths } from "../text/clocks.js";
 import { describe } from "../text/describe.js";
@@ -42,11 +43,11 @@ export class Stream {
   }
 
   #drawTypes(at) {
-    const { store, sizes } = this.page;
+    const { store, sizes, oldestAt } = this.page;
     const { series } = store;
     // The newest step is not complete yet.
     const steps = series.steps(series.newest(at) - PLOT_STEPS, at).slice(0, -1);
-    const stepsWithData = steps.filter((step) => series.count(step) >= 0);
+    const stepsWithData = steps.filter((step) => series.count(step) >= 0 && !isPartial(series, step, oldestAt));
     const ratesOf = (type) => stepsWithData.map((step) => (series.count(step, [type]) / series.stepMs) * 1_000);
     const rows = TYPES.map((type) => ({ type, rates: ratesOf(type) })).filter(({ rates }) => rates.some(Boolean));
     setHidden(this.types.root, !stepsWithData.length);

@@ -1,0 +1,131 @@
+"""The page must not show an old state as the present one: of a stopped daemon, a replaced log, or an ended incident."""
+
+import time
+from typing import Any
+from urllib.parse import parse_qs, urlsplit
+
+from selenium.webdriver.common.keys import Keys
+
+from tests.support.events.decoded import event_json
+from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
+from tests.support.page.chromium import Page
+from tests.support.processes.daemon import Daemon
+from tests.support.tcp_proxy import Proxy
+
+HOUR_MS = 3_600_000
+
+
+def query(page: Page) -> dict[str, list[str]]:
+    return parse_qs(urlsplit(page.driver.current_url).query)
+
+
+class ThreeNodesCase(PageTestCase):
+    forgiven = rf"{STOPPED_SERVER}|status of 410"
+
+    def start_daemon(self, *options: str) -> Daemon:
+        return super().start_daemon("--incident-end-s", "1", *options)
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.nodes = {number: self.connect(number, f"node-{number}") for number in (1, 2, 3)}
+        for number, node in self.nodes.items():
+            self.tell(node, alive(number))
+
+    def incidents(self) -> list[dict[str, Any]]:
+        return self.daemon.get("/api/incidents")[1]["incidents"]
+
+    def kill(self, number: int) -> str:
+        """Let a node die, and return the id of its incident."""
+        self.nodes[number].close(0)
+        self.tell(self.nodes[1], event_json("Swim.Confirm", node=number))
+        self.daemon.wait_until(lambda: any(each["open"] for each in self.incidents()))
+        return self.incidents()[0]["id"]
+
+    def revive(self, number: int) -> None:
+        """Let a node return, and wait for the end of its incident."""
+        self.nodes[number] = self.connect(number, f"node-{number}")
+        self.tell(self.nodes[number], alive(number))
+        self.tell(self.nodes[1], alive(number))
+        self.daemon.wait_until(lambda: not any(each["open"] for each in self.incidents()))
+
+
+class EndedIncidentTests(ThreeNodesCase):
+    def test_a_live_page_turns_from_its_ended_incident_to_a_new_one_unless_the_user_chooses_the_old_one(self) -> None:
+        first = self.kill(3)
+        page = self.open(f"/?incident={first}")
+        page.wait_for("its steps are shown", lambda: "ode 3" in page.text(".steps"))
+        self.revive(3)
+        page.wait_for("its end is shown", lambda: "came back" in page.text(".steps"))
+        self.kill(2)
+        page.wait_for("the new incident is shown", lambda: "ode 2" in page.text(".advice"))
+        page.wait_for("the URL has left the old one", lambda: "incident" not in query(page))
+        self.assertEqual(page.mode, "live")
+
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?incident={first}&events=true")
+        page.wait_for("the table is live", lambda: "Confirm" in page.text(".event-scroller"))
+        page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 2 died"))
+        page.press(Keys.ESCAPE)
+        page.wait_for("the chosen incident is shown", lambda: "came back" in page.text(".steps"))
+        self.assertEqual(query(page)["incident"], [first])
+
+    def test_last_incident_opens_the_one_that_it_names_also_in_the_past(self) -> None:
+        first = self.kill(3)
+        self.revive(3)
+        between_ms = time.time_ns() // 1_000_000
+        self.kill(2)
+        self.revive(2)
+        page = self.open(f"/?at={between_ms}")
+        page.wait_for("it names the first one", lambda: "node 3 died" in page.text("#second button"))
+        page.run("document.querySelector('#second button').click()")
+        self.assertEqual(page.wait_for("one is opened", lambda: query(page).get("incident")), [first])
+
+
+class TimeWithoutDataTests(ThreeNodesCase):
+    def test_a_link_to_the_future_shows_the_present(self) -> None:
+        page = self.open(f"/?at={time.time_ns() // 1_000_000 + 3 * HOUR_MS}")
+        page.wait_for("the nodes are shown", lambda: "are up" in page.part("headline"))
+        self.assertEqual((page.mode, page.text("#live-word")), ("live", "Live"))
+        page.wait_for("the URL has no time", lambda: "at" not in query(page))
+
+    def test_a_stopped_daemon_blames_no_node_and_its_past_is_not_loading(self) -> None:
+        self.tell(self.nodes[1], elected(1, 1))
+        page = self.open()
+        page.wait_for("the leader is shown", lambda: page.leads("1", shard=1))
+        self.daemon.end()
+        page.wait_for("it has no data", lambda: "has had no data" in page.part("headline"))
+        self.assertNotRegex(page.part("header"), "[Nn]o node")
+        page.press(Keys.LEFT)
+        page.wait_for("it says why", lambda: "The daemon does not answer." in page.part("headline"))
+        self.assertNotRegex(page.run("return document.body.innerText"), "(?i)loading")
+
+
+class NewLogTests(ThreeNodesCase):
+    def restart_with_an_empty_log(self, proxy: Proxy) -> None:
+        proxy.hold()
+        for node in self.nodes.values():
+            node.close(0)
+        self.daemon.kill()
+        self.daemon = self.start_daemon()
+        proxy.release(self.daemon.http_port)
+
+    def open_with_incident(self, *, refused: str = "") -> tuple[Page, Proxy]:
+        self.kill(3)
+        proxy = Proxy(self.daemon.http_port, refused=refused)
+        self.addCleanup(proxy.close)
+        page = self.open(port=proxy.port)
+        page.wait_for("the incident has a button", lambda: page.find("#blocks button") and page.find("#rows .row"))
+        return page, proxy
+
+    def test_the_button_of_an_old_incident_is_removed(self) -> None:
+        page, proxy = self.open_with_incident()
+        self.restart_with_an_empty_log(proxy)
+        page.wait_for("it is empty", lambda: page.mode == "empty")
+        self.assertEqual(page.find("#blocks button"), [])
+
+    def test_a_page_that_polls_forgets_the_old_nodes_and_shows_the_new_ones(self) -> None:
+        page, proxy = self.open_with_incident(refused="/ws/events")
+        page.wait_for("it polls", lambda: "New data arrives" in page.part("second"))
+        self.restart_with_an_empty_log(proxy)
+        self.tell(self.connect(7, "node-7"), alive(7), elected(1, 7))
+        page.wait_for("the new leader is shown", lambda: page.leads("7", shard=1) and page.mode == "live")
+        self.assertEqual([row.get_attribute("data-node") for row in page.find("#rows .row")], ["7"])
