@@ -271,6 +271,7 @@ class Reachability(TypedDict):
     """Which nodes can't reach which others."""
 
     stale: NotRequired[Annotated[Stale, "only while the daemon stores no new events"]]
+    at_ms: NotRequired[Annotated[Ms, "only with `at`: that time, or the end of the log if that is earlier"]]
     nodes: Annotated[list[ReachabilityNode], "the nodes that have not left"]
     reports: Annotated[list[Report], "which node reports which other one as unreachable"]
     sides: _Sides

@@ -79,6 +79,13 @@ class DaemonParts(StreamParts):
     archive: Archive | None = None
     cluster_name: str | None = None
 
+    def at_field(self, requested_ms: int | None) -> dict[str, Any]:
+        """Return the field ``at_ms`` of an answer from the folds about a requested time; without one, no field."""
+        if requested_ms is None:
+            return {}
+        known_until_ms = self.log.head.end_ms or self.now_ms()
+        return {"at_ms": min(requested_ms, known_until_ms)}
+
     def stale_field(self) -> dict[str, Any]:
         """Return the field ``stale`` of an answer while the log stores no new events, or else no field."""
         if self.present.stale is None:

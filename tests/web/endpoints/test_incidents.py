@@ -135,7 +135,8 @@ class IncidentsEndpointTests(IncidentsCase):
 
     def test_a_time_in_the_future_means_now(self) -> None:
         self.node_dies()
-        self.assertEqual(self.get(f"incidents?at={2**64 - 1}"), self.get("incidents"))
+        future = self.get(f"incidents?at={2**64 - 1}")
+        self.assertEqual(future, self.get("incidents") | {"at_ms": self.log.head.end_ms})
 
     def test_before_the_log_there_are_no_data(self) -> None:
         self.node_dies()
@@ -173,7 +174,7 @@ class ReachabilityEndpointTests(IncidentsCase):
         self.assertEqual(self.reachability()["reports"], [])
         self.assertEqual(len(self.reachability(f"at={START_MS + 12_000}")["reports"]), 1)
         self.assertEqual(self.reachability(f"at={START_MS + 5_000}")["reports"], [])
-        self.assertEqual(self.reachability("at=0"), {"nodes": [], "reports": [], "sides": []})
+        self.assertEqual(self.reachability("at=0"), {"at_ms": 0, "nodes": [], "reports": [], "sides": []})
 
     def test_errors_name_the_parameter(self) -> None:
         self.assertIn("at", self.get("reachability?at=yesterday", 400)["error"]["message"])

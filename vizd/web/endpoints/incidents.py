@@ -69,6 +69,7 @@ _NODE = number("archived_node", "of the archive, only incidents of this node")
 _TEXT = Parameter(
     "archived_text", STRING, "of the archive, only incidents whose sentences have each word", lambda text: text or ""
 )
+_AT_MS = {"at_ms": timestamp("only with `at`: that time, or the end of the log if that is earlier")}
 ID = Parameter("id", ALL_FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
 
 
@@ -154,7 +155,11 @@ class IncidentsEndpoint(SlicedEndpoint):
         schemas={
             "Incidents": object_with(
                 {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))},
-                STALE | OUTSIDE | INCOMPLETE | {"archive": object_with({"total": integer(), "matching": integer()})},
+                STALE
+                | OUTSIDE
+                | INCOMPLETE
+                | _AT_MS
+                | {"archive": object_with({"total": integer(), "matching": integer()})},
             ),
             "Incident": schema_of(declared.IncidentUpdate, "findings that belong together", formats=ALL_FORMATS),
             "ClusterSummary": schema_of(declared.Summary, "the cluster in one or two sentences", formats=ALL_FORMATS),
@@ -181,6 +186,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         else:
             incidents = self._known_at(at_ms, from_ms, to_ms, only_open=only_open)
             summary = parts.incidents.summary(at_ms)
+        other_fields |= parts.at_field(query[AT])
         other_fields |= incomplete_fields(at_ms or from_ms or 0, parts.incidents.complete_from_ms)
         return self._answer_slices(summary, incidents, other_fields)
 
@@ -294,7 +300,7 @@ class ReachabilityEndpoint(SlicedEndpoint):
     def slices(self, query: Query) -> Iterator[bytes]:
         at_ms = _past_ms(self.parts.log, query[AT])
         reachability = self.parts.incidents.reachability(at_ms)
-        fields = reachability.fields()
+        fields = self.parts.at_field(query[AT]) | reachability.fields()
         if at_ms is not None:
             fields |= incomplete_fields(at_ms, self.parts.incidents.complete_from_ms)
         return iter([JSON.message(fields)])

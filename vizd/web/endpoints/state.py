@@ -83,7 +83,13 @@ class ClusterEndpoint(SlicedEndpoint):
                         "in order: a later item replaces earlier items of the same node or shard",
                     ),
                 },
-                STALE | OUTSIDE | INCOMPLETE | {"omitted": with_description(array(_OMITTED), "only with `around`")},
+                STALE
+                | OUTSIDE
+                | INCOMPLETE
+                | {
+                    "at_ms": timestamp("only with `to`: that time, or the end of the log if that is earlier"),
+                    "omitted": with_description(array(_OMITTED), "only with `around`"),
+                },
             ),
             "NodeStatus": schema_of(NodeStatus),
             "ShardStatus": schema_of(ShardStatus),
@@ -106,10 +112,10 @@ class ClusterEndpoint(SlicedEndpoint):
             content = [changes]
         elif from_ms is not None:
             content = history.between(from_ms, _END_OF_TIME_MS if to_ms is None else to_ms, around_ms)
-            fields = incomplete_fields(from_ms, history.complete_from_ms)
+            fields = self.parts.at_field(to_ms) | incomplete_fields(from_ms, history.complete_from_ms)
         elif to_ms is not None:
             content = [history.at(to_ms)]
-            fields = incomplete_fields(to_ms, history.complete_from_ms)
+            fields = self.parts.at_field(to_ms) | incomplete_fields(to_ms, history.complete_from_ms)
         else:
             content = [self.parts.statuses.newest()]
         return with_fields(fields, _cluster_slices(first_change + history.change_count, content))
