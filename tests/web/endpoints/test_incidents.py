@@ -136,7 +136,7 @@ class IncidentsEndpointTests(IncidentsCase):
     def test_a_time_in_the_future_means_now(self) -> None:
         self.node_dies()
         future = self.get(f"incidents?at={2**64 - 1}")
-        self.assertEqual(future, self.get("incidents") | {"at_ms": self.log.head.end_ms})
+        self.assertEqual(future, self.get("incidents") | {"at_ms": self.cluster.log.head.end_ms})
 
     def test_before_the_log_there_are_no_data(self) -> None:
         self.node_dies()
