@@ -124,7 +124,12 @@ export class PageState {
 
   /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
   get isStale() {
-    return this.isOutOfDate || this.daemonStaleSince !== undefined;
+    return this.isSummaryStale || this.freshness.lacksStatuses;
+  }
+
+  /** As `isStale`, for what the summary says. The stream can keep that current while the requests fail. */
+  get isSummaryStale() {
+    return this.isDisconnected || this.daemonStaleSince !== undefined;
   }
 
   /** Whether a proxy does not pass WebSockets. The page then polls for new data. */

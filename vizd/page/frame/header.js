@@ -100,13 +100,13 @@ function drawSecondLine(parts) {
 }
 
 /** The words before the clock. */
-function clockWord({ time, isStale, isDisconnected, daemonStaleSince, endedRecording }, at) {
+function clockWord({ time, isStale, isSummaryStale, endedRecording }, at) {
   if (endedRecording) return time.isLive ? "Ended" : "";
   if (time.file) return `File of ${formatDate(at)}`;
   if (!time.isLive) return "";
   if (!isStale) return "Live";
   // If only the statuses are out of date, the headline is still that of the present.
-  return isDisconnected || daemonStaleSince !== undefined ? "No data since" : "Stale since";
+  return isSummaryStale ? "No data since" : "Stale since";
 }
 
 /** The line below the clock. */

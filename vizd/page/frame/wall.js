@@ -117,8 +117,8 @@ export class Wall {
   }
 
   #drawShardsNote(shards) {
-    const { summary, isStale } = this.page;
-    if (isStale) {
+    const { summary, isSummaryStale } = this.page;
+    if (isSummaryStale) {
       setPieces(this.shardsNote, NOT_KNOWN);
       return;
     }

@@ -222,12 +222,12 @@ export class Nodes {
 
   /** The counts beside the lane, and the note above the plots. */
   #drawText() {
-    const { summary, hasCounts, time, isStale, sizes } = this.page;
+    const { summary, hasCounts, time, isSummaryStale, sizes } = this.page;
     const isPointing = time.hover !== undefined;
     // The counts are below the heading of the values, but they do not follow the pointer.
     const prefix = isPointing && sizes.hasReadouts && summary?.shards.total ? "latest: " : "";
     const counts = byId("stopped");
-    if (isStale && time.isLive) setPieces(counts, "not known");
+    if (isSummaryStale && time.isLive) setPieces(counts, "not known");
     else if (hasCounts) setPieces(counts, prefix, ...shortWritesPieces(summary));
     else setPieces(counts);
     setText(byId("plots-note"), this.#noteText());
