@@ -131,11 +131,12 @@ class ResumedHistoryTests(VizctlCase):
         """Do not start the daemon of ``VizctlCase``."""
 
     def history(self, answers: list[Answer], *options: str, status: int = 0) -> tuple[list[Any], list[str]]:
-        """Return the printed items, and the query of each request for the history."""
+        """Return the printed items, and the query of each request for events."""
         daemon = ScriptedDaemon(self, stats=[{"newest_event_ms": END_MS}], history=answers)
         done = self.vizctl("--url", daemon.url, "history", "--json", *options, status=status)
         queries = [target.partition("?")[2] for target in daemon.targets if target.startswith("/api/history")]
-        return [json.loads(line) for line in done.stdout.splitlines()], queries
+        for_events = [query for query in queries if "types=shard" not in query]
+        return [json.loads(line) for line in done.stdout.splitlines()], for_events
 
     def test_it_continues_after_the_last_batch_or_gap_with_the_same_filter(self) -> None:
         answers = [[batch(100, 1)], [gap(150, 300)], [batch(300, 2), totals(1)]]

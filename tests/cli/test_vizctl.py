@@ -167,7 +167,9 @@ class OutputTests(VizctlCase):
         self.assertEqual((len(after.stdout.splitlines()), after.stderr), (4, ""))
 
     def test_findings_are_printed_with_their_time_and_can_be_followed(self) -> None:
-        self.assertEqual(self.vizctl("findings", "--url", self.url).stderr.splitlines()[0], "no findings")
+        self.assertRegex(
+            self.vizctl("findings", "--url", self.url).stderr, r"\Ano findings in the \d+ s that the log has\n"
+        )
         following = self.start("findings", "--follow", "--json")
         publisher = self.publish()
         self.daemon.wait_for_stats(lambda stats: stats["connected_clients"] == 1)
@@ -180,7 +182,8 @@ class OutputTests(VizctlCase):
     def test_incidents_are_printed_with_their_steps_for_any_time(self) -> None:
         publisher = self.publish()
         done = self.vizctl("incidents", "--url", self.url)
-        self.assertEqual((done.stdout, done.stderr.splitlines()[0]), ("", "no incidents"))
+        self.assertEqual(done.stdout, "")
+        self.assertRegex(done.stderr, r"\Ano incidents in the \d+ s that the log has\n")
         publisher.close()
         other = self.daemon.publisher(2, "node-2")
         self.addCleanup(other.close)
@@ -477,13 +480,15 @@ class RareAnswerTests(VizctlCase):
 
     def test_history_with_follow_tries_again_if_the_oldest_window_was_just_deleted(self) -> None:
         stats = [{"oldest_event_ms": ms} for ms in (500, 600)]
-        daemon = ScriptedDaemon(self, [BATCH, ERROR], stats=stats, state=[410, STATE])
+        daemon = ScriptedDaemon(self, [BATCH, ERROR], stats=stats, state=[410, STATE], history=[TOTALS])
         self.assertEqual(self.run_with(daemon, "history", "--follow", status=1)[0], [EVENT_LINE])
         self.assertRegex(" ".join(daemon.targets), "at=500.*at=600.*/ws/events.*=here")
 
     def test_history_with_follow_prints_the_first_events_that_arrive_during_its_start(self) -> None:
         stats = [{"oldest_event_ms": ms} for ms in (None, 500)]
-        daemon = ScriptedDaemon(self, [BATCH, ERROR], stats=stats, state=[STATE | {"position": "late"}, STATE])
+        daemon = ScriptedDaemon(
+            self, [BATCH, ERROR], stats=stats, state=[STATE | {"position": "late"}, STATE], history=[TOTALS]
+        )
         self.assertEqual(self.run_with(daemon, "history", "--follow", status=1)[0], [EVENT_LINE])
         self.assertRegex(" ".join(daemon.targets), "at=500.*/ws/events.*=here")
 
@@ -492,7 +497,7 @@ class RareAnswerTests(VizctlCase):
         stats: list[Any] = [{"oldest_event_ms": 500}, 502, {"oldest_event_ms": 500}]
         states = [STATE, STATE | {"at": 2_000, "position": "new"}]
         window = WINDOW | {"window_start": 1_500, "window_end": 1_550}
-        history = [[window, {"total_events": 1, "next_from": None}]]
+        history = [TOTALS, [window, {"total_events": 1, "next_from": None}]]
         resumed = [BATCH | {"data": window}, ERROR]
         daemon = ScriptedDaemon(self, [BATCH, restart], resumed, stats=stats, state=states, history=history)
         lines, messages = self.run_with(daemon, "history", "--follow", status=1)
@@ -505,7 +510,7 @@ class RareAnswerTests(VizctlCase):
         restart = {"type": "gap", "from_ms": None, "to_ms": 2_000, "windows": None, "events": None, "reason": "restart"}
         pending = GAP | {"from_ms": 1_400, "to_ms": 2_000, "reason": "pending"}
         window = WINDOW | {"window_start": 1_500, "window_end": 1_550}
-        history = [[{"gap": pending}, TOTALS], [window, TOTALS]]
+        history = [TOTALS, [{"gap": pending}, TOTALS], [window, TOTALS]]
         states = [STATE, STATE | {"at": 2_000, "position": "new"}]
         stats = [{"oldest_event_ms": 500}]
         daemon = ScriptedDaemon(self, [BATCH, restart], [ERROR], stats=stats, state=states, history=history)

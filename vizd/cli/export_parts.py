@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import NamedTuple
 
+from vizd.cli.lookup import read_totals
 from vizd.client.api import Api
 
 __all__ = ["IncidentFiles", "part_file_name", "select_files"]
@@ -36,9 +37,9 @@ async def select_files(api: Api, incident_id: str, wanted_part: str | None, *, i
         return IncidentFiles(None, [])
 
     if not incident["archived"]:
-        log_from_ms = await _log_from_ms(api)
+        totals = await read_totals(api, from_ms=0, to_ms=0)
         # The first incident of a log can be backdated to before its start. Then the archive has no more than the log.
-        if log_from_ms <= max(incident["from_ms"], parts[0]["from_ms"]):
+        if totals["log_from_ms"] <= max(incident["from_ms"], parts[0]["from_ms"]):
             return IncidentFiles(None, [])
     is_end_saved = incident["archived"] or (not incident["open"] and parts[-1]["to_ms"] >= incident["to_ms"])
     if is_end_saved and len(parts) == 1:
@@ -57,12 +58,6 @@ def _check_part(wanted_part: str, names: list[str]) -> None:
         raise ValueError("--part: the incident is not in an archive, so it has no parts: leave out --part")
     if wanted_part not in names:
         raise ValueError(f"--part: the incident has no part {wanted_part!r}; it has {', '.join(names)}")
-
-
-async def _log_from_ms(api: Api) -> int:
-    # The range is empty, so the answer has only its totals.
-    items = [item async for item in api.history(from_ms=0, to_ms=0)]
-    return int(items[-1]["log_from_ms"])
 
 
 def part_file_name(name: str, part: str) -> str:

@@ -88,8 +88,10 @@ class LastEvents:
                 self._history_to_ms = item["window_start"] + 1
                 for event in item["events"]:
                     output.print_event(event)
-            elif item["total_events"] < count:
-                output.warn_if_start_is_missing(item, from_ms)
+            else:
+                output.warn_if_events_are_missing(item)
+                if item["total_events"] < count:
+                    output.warn_if_start_is_missing(item, from_ms)
 
     async def new_events_of(self, batch: Batch) -> Sequence[Event]:
         """Return the events of a live batch that are after the history."""

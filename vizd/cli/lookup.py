@@ -5,7 +5,7 @@ form that the daemon uses in sentences, such as ``node 2``.
 """
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from vizd.cli.output import Output
@@ -13,6 +13,7 @@ from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.timestamps import MAX_MS, time_text
 from vizd.events.selection import MAX_ID
+from vizd.util.time_units import two_units_text
 
 __all__ = [
     "daemon_now_ms",
@@ -21,9 +22,11 @@ __all__ = [
     "read_labels",
     "read_node_names",
     "read_state_without_events",
+    "read_totals",
     "resolve_at",
     "resolve_span",
     "resolve_time",
+    "with_log_length",
 ]
 
 _MAX_NAME_LENGTH = 24
@@ -38,6 +41,13 @@ async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[
     return await api.state(at_ms=at_ms, types=("shard",), shards=(MAX_ID,))
 
 
+async def read_totals(api: Api, from_ms: int, to_ms: int | None, nodes: Iterable[int | str] = ()) -> dict[str, Any]:
+    """Return the last item of a history without events, which says what a range lacks."""
+    history = api.history(from_ms=from_ms, to_ms=to_ms, nodes=nodes, types=("shard",), shards=(MAX_ID,))
+    items = [item async for item in history]
+    return items[-1]
+
+
 # Times.
 
 
@@ -45,6 +55,12 @@ async def daemon_now_ms(api: Api) -> int:
     """Return the current time by the daemon's clock. A daemon that serves an incident file gives the file's end."""
     state = await read_state_without_events(api)
     return int(state["at"])
+
+
+async def with_log_length(api: Api, text: str) -> str:
+    """Return a text such as ``no incidents`` with the time for which it holds, which is short after a start."""
+    stats = await api.stats()
+    return f"{text} in the {two_units_text(stats['retention_ms'])} that the log has"
 
 
 async def resolve_time(api: Api, time: Time | None) -> int | None:

@@ -198,8 +198,9 @@ class Output:
         if periods := answer.get("unrecorded"):
             self.print_warning(unrecorded_text(periods))
 
-    def warn_if_lost(self, totals: Mapping[str, Any]) -> None:
-        """Warn if the totals of a history say that nodes have lost events."""
+    def warn_if_events_are_missing(self, totals: Mapping[str, Any]) -> None:
+        """Warn if the totals of a history have unrecorded times, or nodes that have lost events."""
+        self.warn_if_unrecorded(totals)
         if losses := totals.get("lost"):
             self.print_warning(lost_text(losses, self.node_name))
 

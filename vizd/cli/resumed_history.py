@@ -8,10 +8,14 @@ from contextlib import aclosing
 from typing import Any
 
 from vizd.cli.last_events import HistoryItem
+from vizd.cli.lookup import read_totals
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 
 __all__ = ["resumed_history"]
+
+_MISSING_FIELDS = ("lost", "unrecorded")
+"""The fields of the totals that say what the range lacks."""
 
 
 async def resumed_history(
@@ -51,6 +55,7 @@ class _Progress:
     """
 
     def __init__(self, from_ms: int, end_ms: int, limit: int | None) -> None:
+        self.from_ms = from_ms
         self.reached_ms = from_ms
         self.end_ms = end_ms
         self.limit = limit
@@ -93,4 +98,11 @@ async def _remaining_items(
     if totals.pop("outside", None) and progress.reached_ms < to_ms:
         times = {"from_ms": progress.reached_ms, "to_ms": to_ms}
         yield {"gap": times | {"windows": None, "events": None, "reason": "restart"}}
-    yield totals | {"total_events": progress.event_count, "next_from": next_from or totals["next_from"]}
+    next_from = next_from or totals["next_from"]
+    # The earlier answers were cut off before their totals, and this one may reach beyond the limit.
+    whole_range = await read_totals(api, progress.from_ms, next_from or to_ms, filter_lists["nodes"])
+    for name in _MISSING_FIELDS:
+        totals.pop(name, None)
+        if name in whole_range:
+            totals[name] = whole_range[name]
+    yield totals | {"total_events": progress.event_count, "next_from": next_from}

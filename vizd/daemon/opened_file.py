@@ -17,6 +17,7 @@ from vizd import __version__
 from vizd.daemon.loaded_file import LoadedFile, load
 from vizd.daemon.parts import create_parts
 from vizd.daemon.updates import ClusterUpdates
+from vizd.diagnosis.availability.fold import MAX_STEP_MS
 from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.interfaces import ILog
 from vizd.incident_file.chunks import MAX_FILE_BYTES
@@ -96,7 +97,8 @@ class OpenedFile(MultiService):
         status = _FileStatus(loaded.log, stream.clients, admission)
         metrics = Exposition(ClusterCollector(loaded.log, folds, present, Tally()))
         parts = create_parts(stream, folds, present, status, metrics)
-        self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds)
+        file_times = loaded.log.running_times(MAX_STEP_MS)
+        self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds, file_times=file_times)
         self.root = create_root(self.parts)
         stream.clients.setServiceParent(self)
         wake = stream.clients.waker.schedule_wake

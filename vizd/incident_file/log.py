@@ -7,6 +7,7 @@ decoded. ``blocks`` converts a window when it is read, so opening a file costs n
 from bisect import bisect_right, insort
 from collections.abc import Callable, Iterator
 from functools import lru_cache
+from itertools import pairwise
 
 import msgspec
 from zope.interface import implementer
@@ -107,6 +108,22 @@ class FileLog(BaseLog):
             if any(header.counts(index)):
                 self.newest_event_ms = header.ends[index]
                 break
+
+    def running_times(self, max_step_ms: int) -> list[tuple[int, int]]:
+        """Return the start and the end of each time in which a window has ended at least every ``max_step_ms``."""
+        times = []
+        start_ms = self.oldest_start_ms or 0
+        seq = self.oldest.seq
+        for header in self._headers:
+            # Where the file is damaged, its verdicts still cover the time of the missing windows.
+            follows_previous = header.before.seq == seq and seq > self.oldest.seq
+            ends_ms = [header.before.end_ms or 0, *header.ends] if follows_previous else header.ends
+            for earlier_ms, later_ms in pairwise(ends_ms):
+                if later_ms - earlier_ms > max_step_ms:
+                    times.append((start_ms, earlier_ms))
+                    start_ms = later_ms
+            seq = header.after.seq
+        return [*times, (start_ms, self.latest_ms)]
 
     def add_keyframe(self, keyframe: Keyframe) -> None:
         """Add the state at a position."""

@@ -7,7 +7,7 @@ from typing import Annotated, TypedDict
 
 from vizd.messages.fields import Ms
 
-__all__ = ["Times"]
+__all__ = ["Times", "Unrecorded"]
 
 
 class Times(TypedDict):
@@ -23,3 +23,10 @@ class Times(TypedDict):
         int, "the sum of the first three durations, except for outages that are known only from archived incidents"
     ]
     share: Annotated[float | None, "`with_writes_ms` / `judged_ms`, rounded down; null if no time was judged"]
+
+
+class Unrecorded(TypedDict):
+    """A time of which the daemon has no record: it did not run, stored nothing, or has deleted what it knew."""
+
+    from_ms: Annotated[Ms, "its start; 0 for the time before the record"]
+    to_ms: Annotated[Ms, "its end"]

@@ -11,6 +11,7 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
+from vizd.messages.availability import Unrecorded
 from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
 
 __all__ = [
@@ -245,6 +246,7 @@ class Incidents(TypedDict):
     stale: NotRequired[Stale]
     summary: ClusterSummary
     incidents: list[Incident]
+    unrecorded: NotRequired[list[Unrecorded]]
 
 
 class ReachabilityNode(TypedDict):
@@ -277,6 +279,7 @@ class Reachability(TypedDict):
     sides: _Sides
     truncated: NotRequired[Annotated[bool, "true: there was more data than the daemon keeps"]]
     complete_from_ms: NotRequired[Annotated[Ms, "only with `truncated`: data before this time is missing"]]
+    unrecorded: NotRequired[Annotated[list[Unrecorded], "only if the daemon has no record of the time `at`"]]
 
 
 class ShardCopies(TypedDict):

@@ -7,6 +7,7 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
+from vizd.messages.availability import Unrecorded
 from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText, sent_fields
 from vizd.messages.incidents import IncidentUpdate, Summary
 
@@ -21,6 +22,7 @@ __all__ = [
     "FromDaemon",
     "Gap",
     "HistoryEnd",
+    "Loss",
     "Pong",
     "PositionAt",
     "Windows",
@@ -128,6 +130,15 @@ class Error(_Message, tag="error", frozen=True, kw_only=True):
     code: Annotated[str, ("malformed", "unknown_type", "invalid", "busy"), "what is wrong, for programs"] = ""
 
 
+class Loss(TypedDict):
+    """Events that a node has dropped, or that never arrived. Their types and shards are not known."""
+
+    node: U32
+    events: Annotated[int, Format.U64, "their number"]
+    from_ms: Annotated[Ms, "the start of the first second in which the daemon learned of them"]
+    to_ms: Annotated[Ms, "the end of the last such second"]
+
+
 class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
     """The end of a requested history, complete or cancelled."""
 
@@ -137,6 +148,8 @@ class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
     events: Annotated[int, "the number of events in these batches"]
     cancelled: Annotated[bool, "whether the client or a stop of the daemon has ended the history early"] = False
     log_from_ms: Annotated[Ms, "where the log begins: it knows nothing before this time"] = 0
+    lost: Annotated[list[Loss], IF_SET, "the selected nodes that have lost events in the range"] = []
+    unrecorded: Annotated[list[Unrecorded], IF_SET, "the times within the log of which the daemon has no record"] = []
 
 
 class _FindingSubject(TypedDict):

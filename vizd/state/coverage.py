@@ -405,6 +405,12 @@ class Coverage:
             is_uncertain=not all(span.has_count for span in lost),
         )
 
+    def losses(self, from_ms: int, to_ms: int) -> dict[int, CoverageSpan]:
+        """Return by node the sum of its losses of known size that overlap [from_ms, to_ms), if it has any."""
+        from_ms = max(from_ms, self.oldest_ms or 0)
+        totals = {number: node.lost.total(from_ms, to_ms) for number, node in self._nodes.items()}
+        return {number: total for number, total in totals.items() if total is not None}
+
     def step_statuses(self, number: int, from_ms: int, step_ms: int, count: int) -> list[str | None]:
         """Return the ``RangeCoverage.status`` of each of ``count`` steps from ``from_ms`` on, in one pass.
 

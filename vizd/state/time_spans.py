@@ -78,11 +78,22 @@ class CoverageSpans:
 
     def overlapping(self, from_ms: int, to_ms: int) -> list[CoverageSpan]:
         """Return the spans that overlap [from_ms, to_ms), without cutting them."""
+        rows = self._rows(from_ms, to_ms)
+        return list(map(CoverageSpan, self._from_ms[rows], self._to_ms[rows], self._events[rows]))
+
+    def total(self, from_ms: int, to_ms: int) -> CoverageSpan | None:
+        """Return the ``overlapping`` spans as one, with the sum of the known counts; ``None`` if that sum is 0."""
+        rows = self._rows(from_ms, to_ms)
+        events = sum(self._events[rows])
+        if not events:
+            return None
+        return CoverageSpan(self._from_ms[rows.start], self._to_ms[rows.stop - 1], min(events, _MAX_EVENTS))
+
+    def _rows(self, from_ms: int, to_ms: int) -> slice:
         if from_ms >= to_ms:
-            return []
+            return slice(0, 0)
         first = bisect_right(self._to_ms, from_ms)
-        end = bisect_left(self._from_ms, to_ms, lo=first)
-        return list(map(CoverageSpan, self._from_ms[first:end], self._to_ms[first:end], self._events[first:end]))
+        return slice(first, bisect_left(self._from_ms, to_ms, lo=first))
 
 
 def merge_adjacent(spans: Iterable[CoverageSpan]) -> list[CoverageSpan]:

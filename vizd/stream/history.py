@@ -10,10 +10,11 @@ find their last position with ``end_of_range``.
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Page, PageLimits, Position, WindowContents
+from vizd.events.selection import IdSelection
 from vizd.messages import websocket as messages
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, SelectedEvents, make_batch, make_message, select_from_windows
@@ -21,10 +22,21 @@ from vizd.stream.gaps import gap_fields, pending_gap, start_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
-__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "RangeWait", "ReadRequest", "end_of_range", "log_from_ms"]
+__all__ = [
+    "PAGE_LIMITS",
+    "FindMissing",
+    "HistoryCursor",
+    "PageRequest",
+    "RangeWait",
+    "ReadRequest",
+    "end_of_range",
+    "log_from_ms",
+]
 
 PAGE_LIMITS = PageLimits()
 """The limits of a page of a history: the defaults, with which a page takes about a millisecond."""
+FindMissing = Callable[[int, int, IdSelection], dict[str, Any]]
+"""Returns the fields ``lost`` and ``unrecorded`` of a history, from its start, its end and its nodes."""
 
 
 def end_of_range(log: ILog, to_ms: int | None) -> Position:
@@ -90,6 +102,7 @@ class HistoryCursor:
         *,
         must_wait: bool = False,
         find_pending: Callable[[int], int | None] = lambda _: None,
+        find_missing: FindMissing = lambda *_: {},
     ) -> None:
         """
         :param from_ms: the history has the windows that start at or after this time, and before ``to_ms``.
@@ -113,6 +126,7 @@ class HistoryCursor:
         self._position = log.head
         self._stop = log.head
         self._find_pending = find_pending
+        self._find_missing = find_missing
         self._gap: Gap | None = None
         self._pending_gap: Gap | None = None
         self._parts: deque[SelectedEvents] = deque()
@@ -231,5 +245,6 @@ class HistoryCursor:
             events=self._event_count,
             cancelled=cancelled,
             log_from_ms=self._log_from_ms,
+            **self._find_missing(self._from_ms, self._to_ms, self._filter.nodes),
         )
         return make_message(message, self._encoder)

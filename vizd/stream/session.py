@@ -25,7 +25,7 @@ from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
 from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
-from vizd.stream.history import HistoryCursor, PageRequest, RangeWait, ReadRequest
+from vizd.stream.history import FindMissing, HistoryCursor, PageRequest, RangeWait, ReadRequest
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.requests import (
     ClientMessage,
@@ -60,6 +60,7 @@ class Session:
         history_refusal: Callable[[], str | None] = lambda: None,
         must_wait: Callable[[int], bool] = lambda _: False,
         find_pending: Callable[[int], int | None] = lambda _: None,
+        find_missing: FindMissing = lambda *_: {},
         on_unknown_keys: Callable[[str, list[str]], None] = lambda *_: None,
     ) -> None:
         """
@@ -76,6 +77,7 @@ class Session:
         self._history_refusal = history_refusal
         self._must_wait = must_wait
         self._find_pending = find_pending
+        self._find_missing = find_missing
         self._on_unknown_keys = on_unknown_keys
         self._encoder = encoder
         self._live = live
@@ -165,6 +167,7 @@ class Session:
             wall_ms=wall_ms,
             must_wait=self._must_wait(int(message.to_ms)),
             find_pending=self._find_pending,
+            find_missing=self._find_missing,
         )
 
     def cancel_history(self) -> None:

@@ -3,12 +3,14 @@
 A running daemon and an opened incident file each fill a ``DaemonParts``, so the same endpoints serve both.
 """
 
-from collections.abc import Callable
+import heapq
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from vizd.diagnosis.archive.service import Archive
-from vizd.diagnosis.availability.fold import Availability
+from vizd.diagnosis.availability.fold import MAX_STEP_MS, Availability
+from vizd.diagnosis.availability.unrecorded import unrecorded_times
 from vizd.diagnosis.engines.fold import Storage
 from vizd.diagnosis.findings.fold import Insight
 from vizd.diagnosis.incidents.fold import Incidents
@@ -16,13 +18,17 @@ from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.eventlog.window import Position
+from vizd.events.selection import IdSelection
 from vizd.folds import Settings
 from vizd.incident_file.stored import StoredFolds
+from vizd.messages.availability import Unrecorded
 from vizd.messages.incidents import Stale
+from vizd.messages.websocket import Loss
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import TRUNCATED, timestamp
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
+from vizd.stream.history import log_from_ms
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
 
@@ -56,6 +62,7 @@ class DaemonParts(StreamParts):
     :ivar metrics: returns a content type and a body: OpenMetrics if its argument is true, else Prometheus text.
     :ivar settings: the options that an incident file stores.
     :ivar stored_folds: the folds as that file stores them, which an export of it copies.
+    :ivar file_times: when the daemon of that file has stored windows. A file has no record of availability.
     :ivar archive: ``None``: the daemon has none.
     """
 
@@ -76,6 +83,7 @@ class DaemonParts(StreamParts):
     metrics: Callable[[bool], tuple[str, bytes]]
     settings: Settings
     stored_folds: StoredFolds | None = None
+    file_times: Sequence[tuple[int, int]] = ()
     archive: Archive | None = None
     cluster_name: str | None = None
 
@@ -91,3 +99,45 @@ class DaemonParts(StreamParts):
         if self.present.stale is None:
             return {}
         return {"stale": self.present.stale}
+
+    def missing_fields(self, from_ms: int | None, to_ms: int | None, nodes: IdSelection) -> dict[str, Any]:
+        now_ms = self.now_ms()
+        # The time before the log is a gap of the history.
+        from_ms = max(from_ms or 0, log_from_ms(self.log, now_ms))
+        to_ms = now_ms if to_ms is None else to_ms
+        if from_ms >= to_ms:
+            return {}
+        lost = [
+            Loss(node=node, events=total.events, from_ms=total.from_ms, to_ms=total.to_ms)
+            for node, total in sorted(self.coverage.losses(from_ms, to_ms).items())
+            if nodes.passes([node])
+        ]
+        return ({"lost": lost} if lost else {}) | self.unrecorded_field(from_ms, to_ms)
+
+    def unrecorded_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
+        """Return the field ``unrecorded`` of an answer that is made from the log, or no field if it would be empty."""
+        times = self.unrecorded(from_ms, to_ms)
+        return {"unrecorded": times} if times else {}
+
+    def unrecorded(
+        self, from_ms: int | None, to_ms: int | None, archived: Iterable[tuple[int, int]] = ()
+    ) -> list[Unrecorded]:
+        """Return the times without a record that overlap a range.
+
+        :param from_ms: ``None`` or 0 asks for whatever the daemon has, so the time before that is not missing.
+        :param to_ms: ``None``: now.
+        :param archived: the times for which the archive answers, in order.
+        """
+        now_ms = self.now_ms()
+        oldest_ms = log_from_ms(self.log, now_ms)
+        newest_ms = self.log.head.end_ms or oldest_ms
+        to_ms = now_ms if to_ms is None else to_ms
+        # A log of an hour begins up to a window later than an hour ago. That is no reason for a warning.
+        was_trimmed = self.log.oldest.end_ms is not None
+        if from_ms and was_trimmed and oldest_ms - MAX_STEP_MS <= from_ms < oldest_ms < to_ms:
+            from_ms = oldest_ms
+        of_folds = ((period.from_ms, period.to_ms) for period in self.availability.record.periods)
+        ends_of_log = [(oldest_ms, oldest_ms), (newest_ms, newest_ms)]
+        recorded = heapq.merge(of_folds, self.file_times, ends_of_log, archived)
+        times = unrecorded_times(recorded, from_ms or 0, to_ms)
+        return times if from_ms else [time for time in times if time["from_ms"]]

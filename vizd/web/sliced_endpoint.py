@@ -26,7 +26,7 @@ _PRESENT_MS = 5_000
 class SlicedEndpoint(PacedEndpoint[DaemonParts]):
     """An endpoint whose answer is a JSON object that depends only on the query.
 
-    This class adds the fields ``stale`` and ``outside`` to the answer when they apply.
+    This class adds the fields ``stale``, ``outside`` and ``unrecorded`` to the answer when they apply.
     """
 
     def slices(self, query: Query) -> Iterator[bytes]:
@@ -38,12 +38,29 @@ class SlicedEndpoint(PacedEndpoint[DaemonParts]):
         """
         raise NotImplementedError
 
+    def unknown_time_fields(self, query: Query) -> dict[str, Any]:
+        """Return the field ``outside``, or else ``unrecorded``, if it applies."""
+        if FROM in self.operation.parameters:
+            outside_field = self.parts.outside_field(*query.range_ms())
+            if outside_field:
+                return outside_field
+        described_range = self.described_range(query)
+        return {} if described_range is None else self.parts.unrecorded_field(*described_range)
+
+    def described_range(self, query: Query) -> tuple[int | None, int | None] | None:
+        """Return the start and the end of the time that an answer is about; ``None``: only the present."""
+        has_range = FROM in self.operation.parameters
+        from_ms, to_ms = query.range_ms() if has_range else (None, None)
+        at_ms = query[AT] if AT in self.operation.parameters else None
+        if at_ms is None:
+            return (from_ms, to_ms) if has_range else None
+        to_ms = at_ms if to_ms is None else min(to_ms, at_ms)
+        return to_ms if from_ms is None else min(from_ms, to_ms), to_ms
+
     def get(self, request: Request) -> int:
         query = self.query(request)
         slices = self.slices(query)
-        further_fields = self.parts.stale_field()
-        if FROM in self.operation.parameters:
-            further_fields |= self.parts.outside_field(*query.range_ms())
+        further_fields = self.parts.stale_field() | self.unknown_time_fields(query)
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, further_fields, slices))
         return NOT_DONE_YET

@@ -7,8 +7,11 @@ from typing import Any
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.open_range import OpenRange
+from vizd.events.selection import IdSelection
+from vizd.messages.availability import Unrecorded
 from vizd.messages.websocket import FileInfo
-from vizd.schema.schema import MS, nullable, object_with
+from vizd.schema.messages import schema_of, summary_of
+from vizd.schema.schema import MS, array, nullable, object_with
 from vizd.state.newest.projection import Projection
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
@@ -23,7 +26,7 @@ from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
 
-__all__ = ["OUTSIDE", "StreamParts", "create_stream_parts"]
+__all__ = ["OUTSIDE", "UNRECORDED", "StreamParts", "create_stream_parts"]
 
 OUTSIDE = {
     "outside": object_with(
@@ -32,6 +35,8 @@ OUTSIDE = {
     )
 }
 """The schema of ``StreamParts.outside_field``, for each answer about a time range."""
+UNRECORDED = {"unrecorded": array(schema_of(Unrecorded, summary_of(Unrecorded)))}
+"""The schema of the field that lists the times of a request about which the daemon knows nothing."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,6 +88,10 @@ class StreamParts:
         if not (is_in_future or is_before_log):
             return {}
         return {"outside": {"from_ms": from_ms, "to_ms": to_ms, "stored_from_ms": oldest_ms, "stored_to_ms": now_ms}}
+
+    def missing_fields(self, from_ms: int | None, to_ms: int | None, nodes: IdSelection) -> dict[str, Any]:
+        """Return the fields ``lost`` and ``unrecorded`` of a history. Only parts that have folds can know them."""
+        return {}
 
 
 def create_stream_parts(

@@ -140,7 +140,11 @@ class ArchiveCase(SynchronousTestCase):
         self.cluster.happen([replica], mark(node, process, events=1))
 
     def files_on_disk(self) -> list[Path]:
-        return [each for each in self.path.iterdir() if each.name not in (".lock", "availability.json.gz")]
+        return [
+            each
+            for each in self.path.iterdir()
+            if each.name not in (".lock", "availability.json.gz", "deleted.json.gz")
+        ]
 
     def listed(self, target: str = ALL) -> list[tuple[str, bool]]:
         return [(each["title"], each["archived"]) for each in self.served.json(target)["incidents"]]

@@ -11,7 +11,7 @@ import msgspec
 
 from vizd.cli.followed_problems import FollowedProblems, Problem
 from vizd.cli.incident_text import END_UNKNOWN_TEXT, SEVERITY_WIDTH
-from vizd.cli.lookup import daemon_now_ms
+from vizd.cli.lookup import daemon_now_ms, with_log_length
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -42,10 +42,11 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
         output.warn_if_incomplete(answer)
         # The age of an open finding is measured by the daemon's clock.
         output.clock.set(await daemon_now_ms(api))
+        if not answer["findings"]:
+            output.print_message(await with_log_length(api, "no findings"))
     for finding in answer["findings"]:
         _print_finding(output, finding)
-    if not answer["findings"]:
-        output.print_message("no findings")
+    output.warn_if_unrecorded(answer)
     if answer["no_data"]:
         output.print_message("these rules have no input yet: " + ", ".join(answer["no_data"]))
 

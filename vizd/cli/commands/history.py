@@ -101,6 +101,7 @@ async def _print_past(
         async with aclosing(items):
             totals = await _print_items(output, api, items, from_ms, to_ms)
     _print_totals(output, totals, from_ms, to_ms)
+    output.warn_if_events_are_missing(totals)
     # If --last has found all its events, the start of the range does not matter.
     if totals["total_events"] != last:
         output.warn_if_start_is_missing(totals, from_ms)

@@ -10,7 +10,7 @@ import msgspec
 
 from vizd.cli.followed_problems import FollowedProblems, Problem
 from vizd.cli.incident_text import detail_lines, new_detail_lines, silence_text, title_line
-from vizd.cli.lookup import daemon_now_ms, resolve_at, resolve_span
+from vizd.cli.lookup import daemon_now_ms, resolve_at, resolve_span, with_log_length
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -81,6 +81,10 @@ async def _print_incidents(
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
         output.warn_if_incomplete(answer)
         now_ms = await daemon_now_ms(api)
+        has_range = from_ms is not None or to_ms is not None
+        count_text = _count_text(len(answer["incidents"]))
+        if not (answer["incidents"] or has_range or at):
+            count_text = await with_log_length(api, count_text)
     # With --at, the duration of an open incident is counted up to that time, and not up to now.
     if at_ms is not None:
         now_ms = min(at_ms, now_ms)
@@ -91,12 +95,12 @@ async def _print_incidents(
     for incident in answer["incidents"]:
         _print_incident(output, incident, detail_lines(incident))
 
-    count = len(answer["incidents"])
-    has_range = from_ms is not None or to_ms is not None
-    if has_range or count == 0:
-        output.print_message(with_span(_count_text(count), from_ms, to_ms))
-    # A range outside the daemon's history needs no warning if the archive has answered for it.
-    if not any(incident["archived"] for incident in answer["incidents"]):
+    if has_range or not answer["incidents"]:
+        output.print_message(with_span(count_text, from_ms, to_ms))
+    # With this field, even an empty one, the archive may have answered for a range outside the log.
+    if "unrecorded" in answer:
+        output.warn_if_unrecorded(answer)
+    else:
         output.warn_if_outside_history(answer)
     # The summary is about one instant, so it does not belong to a time range.
     if not has_range:

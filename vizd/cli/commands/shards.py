@@ -49,6 +49,7 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
         state = await read_state_without_events(api, at_ms)
         incidents = await api.incidents(at_ms=at_ms, only_open=True)
     output.warn_if_stale(answer)
+    output.warn_if_unrecorded(answer)
     output.warn_if_incomplete(answer)
     nodes = state["nodes"]
     table = _new_table(nodes, incidents["incidents"])

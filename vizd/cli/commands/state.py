@@ -65,6 +65,7 @@ async def _print_state(options: CommonOptions, at: Time | None, filter_options: 
         if not output.is_json:
             await load_node_names(output, api)
     output.warn_if_stale(answer)
+    output.warn_if_unrecorded(answer)
     if output.is_json:
         # Each event gets a line, and the rest of the answer follows in the last one.
         for event in answer.pop("events"):

@@ -3,6 +3,7 @@
 ``history --follow`` uses the same ``print_stream``, and gives it a start in the past.
 """
 
+import asyncio
 import math
 import sys
 import time
@@ -14,17 +15,19 @@ import click
 
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.followed_history import Restart, position_at, wait_for_restart
+from vizd.cli.followed_losses import warn_about_losses
 from vizd.cli.last_events import LAST_TYPE, LastEvents
-from vizd.cli.lookup import load_node_names, read_state_without_events, resolve_time
+from vizd.cli.lookup import load_node_names, read_state_without_events, read_totals, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Batch, Disconnected, Error, Event, Gap
+from vizd.client.messages import Batch, Connected, Disconnected, Error, Event, Gap
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
+from vizd.events.selection import IdSelection
 
 __all__ = ["print_stream", "tail"]
 
@@ -80,20 +83,17 @@ async def print_stream(
             await last_events.print_newest(output, last, from_ms)
             sys.stdout.flush()
         elif from_ms is not None:
-            await _warn_if_start_is_missing(output, api, from_ms)
+            totals = await read_totals(api, from_ms, to_ms=None, nodes=filter_lists["nodes"])
+            output.warn_if_events_are_missing(totals)
+            if from_ms:
+                output.warn_if_start_is_missing(totals, from_ms)
             position = await position_at(api, from_ms)
             printer.reached_ms = from_ms
         subscription = replace(subscription, **filter_lists)
         if position is not None:
             # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
             subscription = replace(subscription, position=position, max_lag_ms=0)
-        await printer.print_messages(options.subscriber(subscription), last_events)
-        # ``print_messages`` returns only with ``fills_restarts``, after a restart of the daemon.
-        while True:
-            restart = await wait_for_restart(options, printer.reached_ms, on_retry=output.print_disconnected)
-            printer.print_restart_gap(restart)
-            subscriber = options.subscriber(replace(subscription, position=restart.position), wait=True)
-            await printer.print_messages(subscriber, last_events)
+        await printer.print_stream(options, subscription, last_events)
 
 
 class _StreamPrinter:
@@ -113,6 +113,8 @@ class _StreamPrinter:
         """When an unknown node has last caused such a request."""
         self._is_stalled = False
         """Whether the last batch was provisional. The user has then been told that the daemon can't store events."""
+        self._nodes = IdSelection()
+        self._loss_warnings: asyncio.Task[None] | None = None
 
     async def load_names(self) -> None:
         """Request the names of all nodes, unless the output is JSON, which has only numbers."""
@@ -124,11 +126,28 @@ class _StreamPrinter:
             # Counted from the end, so that slow requests leave time for the events.
             self._names_loaded_at_s = time.monotonic()
 
-    async def print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
+    async def print_stream(self, options: CommonOptions, subscription: Subscription, last_events: LastEvents) -> None:
+        """Print the stream until the task is cancelled."""
+        self._nodes = IdSelection.parse(subscription.nodes)
+        try:
+            await self._print_messages(options.subscriber(subscription), last_events)
+            # That returns only with ``fills_restarts``, after a restart of the daemon.
+            while True:
+                restart = await wait_for_restart(options, self.reached_ms, on_retry=self._output.print_disconnected)
+                self._print_restart_gap(restart)
+                subscriber = options.subscriber(replace(subscription, position=restart.position), wait=True)
+                await self._print_messages(subscriber, last_events)
+        finally:
+            if self._loss_warnings is not None:
+                self._loss_warnings.cancel()
+
+    async def _print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
         """Connect, and print the stream. With ``fills_restarts``, return at a ``restart`` gap without printing it."""
         async with subscriber as stream:
             async for message in stream:
                 match message:
+                    case Connected():
+                        self._follow_losses(message)
                     case Batch():
                         await self._print_batch(message, last_events)
                     case Gap(reason="restart") if self._fills_restarts:
@@ -140,7 +159,15 @@ class _StreamPrinter:
                     case Error():
                         raise DaemonError(f"{self._api.address.url}: {message.message}")
 
-    def print_restart_gap(self, restart: Restart) -> None:
+    def _follow_losses(self, connected: Connected) -> None:
+        """Set the clock, and start the warnings about lost events at the first connection."""
+        clock = self._output.clock
+        clock.set_from(connected)
+        if self._loss_warnings is None:
+            warning = warn_about_losses(self._output, self._api, self._nodes, from_ms=clock.now_ms())
+            self._loss_warnings = asyncio.create_task(warning)
+
+    def _print_restart_gap(self, restart: Restart) -> None:
         """Print the gap between two logs, whose numbers of windows and events are not known."""
         times = {"from_ms": restart.gap_from_ms, "to_ms": restart.gap_to_ms}
         self._output.print_gap({**times, "windows": None, "events": None, "reason": "restart"})
@@ -176,10 +203,3 @@ class _StreamPrinter:
         # If this request fails, the known names stay in use. A lost connection is reported by the stream.
         with suppress(DaemonError):
             await self.load_names()
-
-
-async def _warn_if_start_is_missing(output: Output, api: Api, from_ms: int) -> None:
-    if from_ms:
-        # Only the totals at the end are needed.
-        items = [item async for item in api.history(from_ms=from_ms, limit=1)]
-        output.warn_if_start_is_missing(items[-1], from_ms)

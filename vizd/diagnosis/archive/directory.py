@@ -6,6 +6,7 @@
     NAME.end.vizd        that of the end
     availability.json.gz the periods in which shards took writes, or did not
     availability-interim.json.gz   takes the place of that file while it can't be read
+    deleted.json.gz      the end of the newest incident that was deleted
     .lock                locked by the daemon that writes
 
 Files with other names are left alone.
@@ -34,7 +35,7 @@ from vizd.diagnosis.archive.lock import Lock
 from vizd.diagnosis.availability.record import Period
 from vizd.util.set_aside import set_aside
 
-__all__ = ["AVAILABILITY", "INTERIM_AVAILABILITY", "Directory", "Listing", "describe_error"]
+__all__ = ["AVAILABILITY", "DELETED", "INTERIM_AVAILABILITY", "Directory", "Listing", "describe_error"]
 
 _log = logging.getLogger("vizd.archive")
 
@@ -44,6 +45,7 @@ _ANY_SUFFIX = "|".join(map(re.escape, _SUFFIXES))
 _FILE = re.compile(rf"(?P<name>{NAME})\.(?:{_ANY_SUFFIX})")
 AVAILABILITY = "availability.json.gz"
 INTERIM_AVAILABILITY = "availability-interim.json.gz"
+DELETED = "deleted.json.gz"
 _MAX_JSON_BYTES = 4 * 1024 * 1024
 """No more of a JSON file is unpacked. It is far more than the largest entry, or the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
@@ -173,6 +175,20 @@ class Directory:
         self._write_json(self.path / first, periods)
         for file_name in others:
             (self.path / file_name).unlink(missing_ok=True)
+
+    def read_deleted_until_ms(self) -> int:
+        """Return what ``write_deleted_until_ms`` has saved; 0 if it has saved nothing.
+
+        :raises ValueError: the file is damaged.
+        """
+        try:
+            return _read_json(self.path / DELETED, int)
+        except FileNotFoundError:
+            return 0
+
+    def write_deleted_until_ms(self, until_ms: int) -> None:
+        """Save the time before which incidents may have been deleted."""
+        self._write_json(self.path / DELETED, until_ms)
 
     def _stats_by_name(self) -> dict[str, list[os.stat_result]]:
         stats: dict[str, list[os.stat_result]] = {}

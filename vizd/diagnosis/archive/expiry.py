@@ -38,6 +38,10 @@ class Expiry:
         """The smallest difference so far between the wall clock and the monotonic one."""
         self._has_reported_jump = False
 
+    def kept_from_ms(self) -> int:
+        """Return the Unix time from which the archive is meant to have all incidents, by the wall clock."""
+        return self._wall_ms() - self._max_age_ms
+
     def cutoff_ms(self, min_age_ms: int = 0) -> int:
         """Return the Unix time before which incidents are too old; 0 during ``_SETTLE_MS``.
 

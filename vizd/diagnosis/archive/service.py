@@ -5,7 +5,7 @@ and delete old ones. It also lets ``AvailabilitySaver`` save the record of when 
 lock, the round only reads what another daemon has saved.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from twisted.application.service import Service
@@ -81,6 +81,13 @@ class Archive(Service):
         # When each periodic job last ran.
         self._checked_ms = 0
         self._cleaned_ms = 0
+
+    def recorded_times(self) -> Iterator[tuple[int, int]]:
+        """Yield the start and the end of each time in which a daemon ran, and of which no incident was deleted."""
+        complete_from_ms = self._store.complete_from_ms
+        for period in self.availability.periods:
+            if period.to_ms > complete_from_ms:
+                yield max(period.from_ms, complete_from_ms), period.to_ms
 
     # Starting and stopping.
 

@@ -1,6 +1,7 @@
 """Reads, writes and deletes the saved incidents. Each change is made in both the directory and the catalog."""
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from io import BytesIO
 from pathlib import Path
@@ -8,7 +9,7 @@ from pathlib import Path
 from twisted.logger import Logger
 
 from vizd.diagnosis.archive.catalog import Catalog, Entry, Usage
-from vizd.diagnosis.archive.directory import describe_error
+from vizd.diagnosis.archive.directory import DELETED, describe_error
 from vizd.diagnosis.archive.disk import Disk
 from vizd.diagnosis.archive.expiry import Expiry
 
@@ -18,6 +19,8 @@ _logger = Logger("vizd.archive")
 
 _MAX_SHARE_OF_INCIDENT = 0.9
 """One incident may have this share of the archive. The rest is left for the growth of its entry, and for others."""
+_REQUEST_MS = 60_000
+"""A request for exactly the days that the archive keeps can take this long to arrive, and still counts as complete."""
 
 WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], Awaitable[None]]
 """``write_file(buffer, from_ms, to_ms, flush)`` writes the incident file of a time range into the buffer.
@@ -70,8 +73,16 @@ class IncidentStore:
         self._write_file = write_file
         self._read_changed_ns: int | None = None
         """``Directory.changed_ns`` when ``read_if_changed`` last read it."""
+        self._deleted_until_ms = 0
+        """Each incident that was deleted had ended before this time."""
 
     # Reading.
+
+    @property
+    def complete_from_ms(self) -> int:
+        """The time before which incidents may have been deleted."""
+        # The limit of age counts, too, because the file ``DELETED`` can be missing or damaged.
+        return max(self._deleted_until_ms, self._expiry.kept_from_ms() - _REQUEST_MS)
 
     async def load(self) -> None:
         """Fill the catalog from the directory. What can't be read is reported."""
@@ -80,6 +91,11 @@ class IncidentStore:
             self.catalog.entries, self.catalog.usage, problems = await self._disk.run_at_start(directory.read)
         except OSError as error:
             problems = [f"the incidents in {directory.path} can't be read: {describe_error(error)}"]
+        else:
+            try:
+                self._deleted_until_ms = await self._disk.run_at_start(directory.read_deleted_until_ms)
+            except (OSError, ValueError) as error:
+                problems.append(f"{directory.path / DELETED} can't be read: {describe_error(error)}")
         for problem in problems:
             self._disk.report_error(problem)
 
@@ -94,6 +110,8 @@ class IncidentStore:
             return False
         self.catalog.entries, self.catalog.usage, _ = await self._disk.run(directory.read)
         self._read_changed_ns = changed_ns
+        with suppress(OSError, ValueError):
+            self._deleted_until_ms = await self._disk.run(directory.read_deleted_until_ms)
         return True
 
     async def continue_or_start(self, new: Entry) -> Entry:
@@ -195,12 +213,23 @@ class IncidentStore:
             others=len(names) - expired_count,
         )
         for name in names:
-            del self.catalog.usage[name]
+            end_ms = self.catalog.usage.pop(name).saved_ms
             # Files whose entry can't be read have only a usage.
             entry = self.catalog.entries.pop(name, None)
             if entry is not None:
+                end_ms = entry.incident.to_ms or end_ms
                 on_delete(entry)
+            self._deleted_until_ms = max(self._deleted_until_ms, end_ms + 1)
             await self._delete_files(name)
+        # Only now, because a full disk has room again.
+        await self._save_deleted_until()
+
+    async def _save_deleted_until(self) -> None:
+        directory = self._disk.directory
+        try:
+            await self._disk.run(partial(directory.write_deleted_until_ms, self._deleted_until_ms))
+        except OSError as error:
+            self._disk.report_error(f"{directory.path / DELETED} can't be written: {describe_error(error)}")
 
     async def _delete_files(self, name: str) -> None:
         try:

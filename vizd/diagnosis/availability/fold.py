@@ -16,9 +16,9 @@ from vizd.diagnosis.verdicts.status import UNUSED_REASONS, Statuses
 from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
 
-__all__ = ["Availability", "backdate_outages"]
+__all__ = ["MAX_STEP_MS", "Availability", "backdate_outages"]
 
-_MAX_STEP_MS = 5_000
+MAX_STEP_MS = 5_000
 """A working daemon stores a window each second. If none ends for longer than this, the daemon has seen nothing."""
 
 
@@ -54,7 +54,7 @@ class Availability:
         """Record the time since the last window, with the state that the verdicts have now."""
         from_ms = self._newest_ms
         self._newest_ms = window.end_ms
-        if from_ms is not None and window.end_ms - from_ms <= _MAX_STEP_MS:
+        if from_ms is not None and window.end_ms - from_ms <= MAX_STEP_MS:
             self.record.add(Period(from_ms, window.end_ms, _state_of(self._statuses)))
         # An incident keeps only some of its outages, and is deleted before the record. So the record gets them now.
         for incident in self._changed_incidents:

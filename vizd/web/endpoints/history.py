@@ -15,7 +15,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Page, PageLimits
 from vizd.messages import websocket as messages
-from vizd.schema.messages import schema_of
+from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import COUNT, STRING, array, integer, nullable, object_with, ref, timestamp, with_description
 from vizd.stream.backward_search import BackwardSearch
@@ -28,7 +28,7 @@ from vizd.web.history_formats import IFormat, select_format
 from vizd.web.query import FILTER, FROM, TO, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse
-from vizd.web.stream_parts import OUTSIDE, StreamParts
+from vizd.web.stream_parts import OUTSIDE, UNRECORDED, StreamParts
 
 __all__ = ["HistoryEndpoint"]
 
@@ -43,7 +43,9 @@ _OPTIONAL_TOTALS = {
     "next_to": with_description(
         nullable(integer()), "only with `last`: the `to` of the request for older events; null: there are none"
     ),
+    "lost": array(schema_of(messages.Loss, summary_of(messages.Loss))),
     **OUTSIDE,
+    **UNRECORDED,
 }
 _SPARSE_SHARE = 0.01
 """A shard is *sparse* if it has less than this share of the events. Its events are searched for, which is quick."""
@@ -140,7 +142,8 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
                 page = await answer.read_page()
             paced.write(b"".join(answer.format_page(page)))
         await paced.wait_until_ready()
-        paced.finish(answer.format_end())
+        missing_fields = self.parts.missing_fields(*answer.covered_range(), wanted.event_filter.nodes)
+        paced.finish(answer.format_end(missing_fields))
 
 
 class _Answer:
@@ -180,6 +183,7 @@ class _Answer:
         self._next_from: int | None = None
 
     def _start_at(self, from_ms: int | None) -> None:
+        self._from_ms = from_ms
         self._position = self._log.position_before_ms(from_ms or 0)
         # Without ``from``, the client requests whatever the log has, so nothing is missing.
         self._first_gap = None if from_ms is None else start_gap(self._log, from_ms, self._to_ms, self._now_ms)
@@ -237,9 +241,15 @@ class _Answer:
             is_sparse = passed_events < _SPARSE_SHARE * read_events
             self._page_limits = _SPARSE_PAGE_LIMITS if is_sparse else PAGE_LIMITS
 
-    def format_end(self) -> bytes:
+    def covered_range(self) -> tuple[int | None, int]:
+        """Return the start and the end of the time that the complete answer has, which a limit may have shortened."""
+        return self._from_ms, min(
+            end_ms for end_ms in (self._next_from, self._to_ms, self._now_ms) if end_ms is not None
+        )
+
+    def format_end(self, missing_fields: dict[str, Any]) -> bytes:
         """Return the end of the answer."""
         # If the limit has ended the answer, the end of the range belongs to a later request.
         last_gap = self._format.format_gap(self._pending) if self._pending and self._next_from is None else b""
         totals = {"total_events": self._event_count, "next_from": self._next_from}
-        return last_gap + self._format.format_end(totals | self._further_totals)
+        return last_gap + self._format.format_end(totals | self._further_totals | missing_fields)

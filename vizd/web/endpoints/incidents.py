@@ -13,6 +13,7 @@ from urllib.parse import unquote_to_bytes
 from twisted.web.server import Request
 
 from vizd.diagnosis.archive.catalog import PARTS, Catalog, Entry
+from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Incident, Summary
 from vizd.diagnosis.incidents.text.report import iso_time, report, with_damage_note
@@ -43,7 +44,7 @@ from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
 from vizd.web.query import AT, FROM, Query, choice, flag, instant, number
 from vizd.web.responses import json_items, last_fields
 from vizd.web.sliced_endpoint import SlicedEndpoint
-from vizd.web.stream_parts import OUTSIDE
+from vizd.web.stream_parts import OUTSIDE, UNRECORDED
 
 __all__ = [
     "ID",
@@ -157,6 +158,7 @@ class IncidentsEndpoint(SlicedEndpoint):
                 {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))},
                 STALE
                 | OUTSIDE
+                | UNRECORDED
                 | INCOMPLETE
                 | _AT_MS
                 | {"archive": object_with({"total": integer(), "matching": integer()})},
@@ -177,9 +179,8 @@ class IncidentsEndpoint(SlicedEndpoint):
         other_fields: dict[str, Any] = {}
         if at_ms is None:
             incidents = self._known_now(from_ms, to_ms, only_open=only_open)
-            # The archive has only ended incidents. It is searched only with ``from``.
-            if parts.archive is not None and not only_open and from_ms is not None:
-                archived, other_fields = _search_archive(parts.archive.catalog, is_wanted, max_archived)
+            if archive := self._searched_archive(query):
+                archived, other_fields = _search_archive(archive.catalog, is_wanted, max_archived)
                 incidents = chain(incidents, archived)
             # Only the summary of the present says whether the daemon is stale, and which silences hold.
             summary = parts.present.summary(parts.incidents.summary())
@@ -189,6 +190,25 @@ class IncidentsEndpoint(SlicedEndpoint):
         other_fields |= parts.at_field(query[AT])
         other_fields |= incomplete_fields(at_ms or from_ms or 0, parts.incidents.complete_from_ms)
         return self._answer_slices(summary, incidents, other_fields)
+
+    def _searched_archive(self, query: Query) -> Archive | None:
+        """Return the archive if a request is also for its incidents, which have all ended and have no past versions."""
+        is_past = _past_ms(self.parts.log, query[AT]) is not None
+        from_ms, _ = query.range_ms()
+        return None if is_past or query[_OPEN] or from_ms is None else self.parts.archive
+
+    def unknown_time_fields(self, query: Query) -> dict[str, Any]:
+        from_ms, to_ms = query.range_ms()
+        archive = self._searched_archive(query)
+        if archive is None or (from_ms or 0) > self.parts.now_ms():
+            return super().unknown_time_fields(query)
+        # Even an empty list is sent: it says that the archive knows a range that is outside the log.
+        unrecorded = self.parts.unrecorded(from_ms, to_ms, archive.recorded_times())
+        return self.parts.outside_field(from_ms, to_ms) | {"unrecorded": unrecorded}
+
+    def described_range(self, query: Query) -> tuple[int | None, int | None] | None:
+        is_about_present = query[_OPEN] and query[AT] is None
+        return None if is_about_present else super().described_range(query)
 
     def _known_now(self, from_ms: int | None, to_ms: int | None, *, only_open: bool) -> Iterator[dict[str, Any]]:
         """Return the fields of each incident of the log in a range."""
@@ -345,10 +365,14 @@ class InsightEndpoint(SlicedEndpoint):
                         map_of(map_of(integer())), "the values in use, by enabled rule and by name"
                     ),
                 },
-                STALE | INCOMPLETE,
+                STALE | INCOMPLETE | UNRECORDED,
             ),
         },
     )
+
+    def described_range(self, query: Query) -> tuple[None, None]:
+        """The findings are those of the whole log."""
+        return None, None
 
     def slices(self, query: Query) -> Iterator[bytes]:
         # All is read before the first slice, so the answer describes one moment.

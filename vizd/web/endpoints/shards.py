@@ -27,6 +27,7 @@ from vizd.web.query import AT, SHARDS
 from vizd.web.read_slots import ReadSlots, SharedReads
 from vizd.web.responses import PacedResponse, json_items, with_fields, write_slices
 from vizd.web.scheduling import Urgency
+from vizd.web.stream_parts import UNRECORDED
 
 __all__ = ["ShardsEndpoint"]
 
@@ -70,7 +71,7 @@ def _schema() -> Schema:
         "elections_from_ms": timestamp("since when elections are counted"),
         "shards": array(object_with(shard)),
     }
-    return object_with(answer, STALE | INCOMPLETE)
+    return object_with(answer, STALE | INCOMPLETE | UNRECORDED)
 
 
 class ShardsEndpoint(PacedEndpoint[DaemonParts]):
@@ -131,6 +132,8 @@ class ShardsEndpoint(PacedEndpoint[DaemonParts]):
         else:
             storage = await self._past.read(at_ms, partial(self._read_span, from_ms, at_ms, Urgency.PAST))
         fields = self.parts.stale_field() | incomplete_fields(at_ms, self.parts.status_history.complete_from_ms)
+        if not is_present:
+            fields |= self.parts.unrecorded_field(at_ms, at_ms)
         slices = with_fields(fields, self._slices(storage, oldest_ms, at_ms, shards))
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         await write_slices(paced, slices)

@@ -30,7 +30,7 @@ from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, last_fields, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 from vizd.web.sliced_endpoint import SlicedEndpoint
-from vizd.web.stream_parts import OUTSIDE
+from vizd.web.stream_parts import OUTSIDE, UNRECORDED
 
 __all__ = ["ClusterEndpoint", "StateEndpoint"]
 
@@ -85,6 +85,7 @@ class ClusterEndpoint(SlicedEndpoint):
                 },
                 STALE
                 | OUTSIDE
+                | UNRECORDED
                 | INCOMPLETE
                 | {
                     "at_ms": timestamp("only with `to`: that time, or the end of the log if that is earlier"),
@@ -95,6 +96,12 @@ class ClusterEndpoint(SlicedEndpoint):
             "ShardStatus": schema_of(ShardStatus),
         },
     )
+
+    def described_range(self, query: Query) -> tuple[int | None, int | None] | None:
+        from_ms, to_ms = query.range_ms()
+        if query[_AFTER] is not None or (from_ms is None and to_ms is None):
+            return None
+        return to_ms if from_ms is None else from_ms, to_ms
 
     def slices(self, query: Query) -> Iterator[bytes]:
         from_ms, to_ms = query.range_ms()
@@ -176,7 +183,7 @@ class StateEndpoint(PacedEndpoint[DaemonParts]):
                         BOOLEAN, "true: there were more keys or statuses than the daemon keeps"
                     ),
                 },
-                STALE,
+                STALE | UNRECORDED,
                 description="the newest event of each key",
             ),
         },
@@ -245,7 +252,10 @@ class StateEndpoint(PacedEndpoint[DaemonParts]):
             statuses = history.at(as_of_ms)
         position_text = position_to_text(self.parts.log.epoch, view.position)
         slices = _state_slices(view, at_ms, position_text, event_filter, statuses, is_truncated=is_truncated)
-        slices = with_fields(self.parts.stale_field(), slices)
+        fields = self.parts.stale_field()
+        if at_ms == self.query(request)[AT]:
+            fields |= self.parts.unrecorded_field(at_ms, at_ms)
+        slices = with_fields(fields, slices)
         await write_slices(paced, slices)
 
 

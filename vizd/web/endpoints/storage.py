@@ -29,7 +29,7 @@ from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, write_slices
 from vizd.web.scheduling import Urgency
 from vizd.web.sliced_endpoint import SharedEndpoint
-from vizd.web.stream_parts import OUTSIDE
+from vizd.web.stream_parts import OUTSIDE, UNRECORDED
 
 __all__ = ["FsyncsEndpoint", "HeatEndpoint", "StorageEndpoint"]
 
@@ -77,7 +77,7 @@ _STEP = number(
 _METRIC = Parameter(
     "metric", string_enum((OPERATIONS, FSYNCS)), "default: `operations` if the nodes count them", _parse_metric
 )
-_OPTIONAL = STALE | OUTSIDE | INCOMPLETE
+_OPTIONAL = STALE | OUTSIDE | UNRECORDED | INCOMPLETE
 
 
 class StorageEndpoint(SharedEndpoint):
@@ -173,7 +173,8 @@ class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
             wanted = Filter.of(["Wal"], query[_NODES], [] if shard is None else [shard])
         except ValueError as why:
             raise InvalidParameter(str(why)) from None
-        fields = self.parts.stale_field() | self.parts.outside_field(from_ms, to_ms)
+        unknown_time_fields = self.parts.outside_field(from_ms, to_ms) or self.parts.unrecorded_field(from_ms, to_ms)
+        fields = self.parts.stale_field() | unknown_time_fields
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, steps, wanted, fields))
         return NOT_DONE_YET

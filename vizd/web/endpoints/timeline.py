@@ -32,7 +32,7 @@ from vizd.web.parts import STALE
 from vizd.web.query import FROM, NODES, TO, InvalidParameter, Query, number
 from vizd.web.responses import json_items
 from vizd.web.sliced_endpoint import SlicedEndpoint
-from vizd.web.stream_parts import OUTSIDE
+from vizd.web.stream_parts import OUTSIDE, UNRECORDED
 
 __all__ = ["CoverageEndpoint", "TimelineEndpoint"]
 
@@ -80,7 +80,7 @@ def _timeline_schema() -> Schema:
             "counts": object_with(counts, description="the events of all nodes, by type"),
             "nodes": array(_node_timeline_schema()),
         },
-        optional=STALE | TRUNCATED | OUTSIDE,
+        optional=STALE | TRUNCATED | OUTSIDE | UNRECORDED,
         description="arrays with one value for each time step; null: no data",
     )
 
@@ -99,7 +99,7 @@ def _coverage_schema() -> Schema:
         "disconnected": with_description(array(object_with(span)), "the times without an open stream"),
         "late": with_description(array(object_with(span)), "the times whose measurements arrived late"),
     }
-    return object_with({"nodes": array(object_with(node))}, optional=STALE | TRUNCATED | OUTSIDE)
+    return object_with({"nodes": array(object_with(node))}, optional=STALE | TRUNCATED | OUTSIDE | UNRECORDED)
 
 
 class TimelineEndpoint(SlicedEndpoint):

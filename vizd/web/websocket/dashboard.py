@@ -126,6 +126,7 @@ class Dashboard:
             history_refusal=parts.read_slots.refusal,
             must_wait=parts.open_ranges.must_wait,
             find_pending=parts.open_ranges.pending_from_ms,
+            find_missing=parts.missing_fields,
             on_unknown_keys=self._log_unknown_keys,
             encoder=options.encoder,
             live=options.create_cursor(parts),
