@@ -49,6 +49,19 @@ def clock_at(at_ms: int) -> str:
     return AT_TIME.format(ms=at_ms)
 
 
+def without_partial_steps(recorded_rates: list[Any], current_rates: list[Any], statuses: list[Any]) -> list[Any]:
+    """Return the recorded rates of a node, without those that are gone from a step that may be partial.
+
+    Up to 1.5.25, such a step had a rate, which was too low.
+    """
+    rates = list(recorded_rates)
+    for step, current_rate in enumerate(current_rates[: len(rates)]):
+        is_first = not any(statuses[:step])
+        if current_rate is None and (is_first or statuses[step] == "disconnected"):
+            rates[step] = None
+    return rates
+
+
 def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
     """Yield where ``current`` lacks something of ``recorded``. Objects may have further keys.
 
@@ -60,6 +73,8 @@ def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
         # The recorded logs end within their last step. Up to 1.5.13, that had a rate, which was too low.
         recorded = [*recorded[:-1], None]
     if isinstance(recorded, dict) and isinstance(current, dict):
+        for name in recorded.keys() & {"fsyncs", "engine_reads", "engine_writes"}:
+            recorded = recorded | {name: without_partial_steps(recorded[name], current[name], recorded["coverage"])}
         for key, value in recorded.items():
             yield from differences(value, current.get(key, "missing"), f"{path}.{key}")
     elif isinstance(recorded, list) and isinstance(current, list) and len(recorded) == len(current):
