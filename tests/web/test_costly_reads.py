@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from typing import Any
+from urllib.parse import urlencode
 
 from twisted.internet.defer import Deferred, ensureDeferred
 from twisted.internet.task import Clock
@@ -55,7 +56,9 @@ class EndpointTests(SynchronousTestCase):
 
     def past_target(self, endpoint: type[ApiEndpoint]) -> str:
         path = endpoint.operation.path.replace("{id}", self.incident)
-        return f"{path}?from=0&to={self.past_ms}&at={self.past_ms}&shard=1"
+        values = {"from": 0, "to": self.past_ms, "at": self.past_ms, "shard": 1}
+        query = {name: value for name, value in values.items() if name in endpoint.operation.query_names}
+        return f"{path}?{urlencode(query)}"
 
     def fill_queues_of_the_past(self) -> Deferred[None]:
         """Take all slots that requests for the past need, until the result is fired."""
