@@ -25,6 +25,21 @@ class SummaryTests(ScriptedTests):
         summary = summarize_stored(cluster.statuses.newest(), cluster.all_incidents())
         self.assertEqual((summary.severity, summary.short, summary.nodes["up"]), ("critical", "Node 2 died", 2))
 
+    def test_it_has_the_id_of_the_incident_that_it_names_as_the_last_also_in_the_past(self) -> None:
+        cluster = self.cluster
+        times_ms = []
+        for _ in range(2):
+            cluster.kill(2)
+            cluster.replace_leader(2, 1)
+            cluster.wait(3)
+            self.assertIsNone(cluster.incidents.summary().last_incident)
+            cluster.start(2)
+            cluster.wait(100)
+            times_ms.append(cluster.now_ms - 1_000)
+        second, first = (incident.id for incident in cluster.incidents.between(None, None))
+        self.assertEqual([cluster.incidents.summary(at_ms).last_incident for at_ms in times_ms], [first, second])
+        self.assertEqual(cluster.incidents.newest_summary().last_incident, second)
+
     def test_it_counts_nodes_and_shards(self) -> None:
         self.cluster.kill(2)
         self.cluster.wait(3)

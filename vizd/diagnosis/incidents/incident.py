@@ -318,7 +318,7 @@ class Summary:
     """The cluster in one or two sentences, at one instant.
 
     :ivar since_ms: the start of the duration that ``AGE`` stands for, until ``as_of`` has replaced it.
-    :ivar last_incident: the id of the incident that ``also`` names as the last one.
+    :ivar last_incident: the id of the incident that ``also`` names as the last one. Only answers have it.
     """
 
     severity: str | None

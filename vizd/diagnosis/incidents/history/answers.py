@@ -6,12 +6,14 @@ described from the records. In an incident file, it is the instant at which the 
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
+from dataclasses import replace
+from itertools import chain
 
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.history.store import IncidentStore
 from vizd.diagnosis.incidents.incident import Incident, Summary
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
-from vizd.diagnosis.incidents.text.summary import summarize_stored
+from vizd.diagnosis.incidents.text.summary import last_incident_id, summarize_stored
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.reports import Reachability, find_reachability
 from vizd.diagnosis.verdicts.status import NodeStatus
@@ -63,7 +65,8 @@ class Answers(ABC):
             return summarize_stored(statuses=(), incidents=())
         version = self._store.summaries.at(at_ms, Summary)
         if version is not None:
-            return version.as_of(at_ms)
+            incidents = (self._version_at(incident_id, at_ms) for incident_id in reversed(self._store.newest))
+            return _answered(version, at_ms, filter(None, incidents))
         # Counts of only some statuses would be wrong.
         if at_ms < self._cluster.history.complete_from_ms:
             return summarize_stored(statuses=(), incidents=())
@@ -96,13 +99,14 @@ class LiveAnswers(Answers):
         return ranked(incident.as_of(now_ms) for incident in self._descriptions.open_incidents())
 
     def summary(self) -> Summary:
-        return self._descriptions.summary().as_of(self._cluster.time.now_ms)
+        incidents = chain(self._descriptions.open_incidents(), reversed(self._store.ended.values()))
+        return _answered(self._descriptions.summary(), self._cluster.time.now_ms, incidents)
 
     def newest_summary(self) -> Summary:
         newest = self._store.newest_summary
         if newest is None:
             return self.summary()
-        return newest.as_of(self._cluster.time.now_ms)
+        return _answered(newest, self._cluster.time.now_ms, reversed(self._store.newest.values()))
 
     def reachability(self) -> Reachability:
         return self._cluster.members.reachability()
@@ -133,6 +137,14 @@ class RewoundAnswers(Answers):
 
     def reachability(self) -> Reachability:
         return self.reachability_at(self._at_ms)
+
+
+def _answered(summary: Summary, at_ms: int, incidents: Iterable[Incident]) -> Summary:
+    """Return a summary as it reads at an instant, with the id of its last incident if ``incidents`` has that.
+
+    The id is not stored, because a file has the summaries, but not the incidents, of other times.
+    """
+    return replace(summary.as_of(at_ms), last_incident=last_incident_id(summary, incidents))
 
 
 def ranked(incidents: Iterable[Incident]) -> list[Incident]:
