@@ -101,12 +101,12 @@ class TimeWithoutDataTests(ThreeNodesCase):
 
 class NewLogTests(ThreeNodesCase):
     def restart_with_an_empty_log(self, proxy: Proxy) -> None:
+        """The page reaches the new daemon when the proxy is released."""
         proxy.hold()
         for node in self.nodes.values():
             node.close(0)
         self.daemon.kill()
         self.daemon = self.start_daemon()
-        proxy.release(self.daemon.http_port)
 
     def open_with_incident(self, *, refused: str = "") -> tuple[Page, Proxy]:
         self.kill(3)
@@ -119,6 +119,7 @@ class NewLogTests(ThreeNodesCase):
     def test_the_button_of_an_old_incident_is_removed(self) -> None:
         page, proxy = self.open_with_incident()
         self.restart_with_an_empty_log(proxy)
+        proxy.release(self.daemon.http_port)
         page.wait_for("it is empty", lambda: page.mode == "empty")
         self.assertEqual(page.find("#blocks button"), [])
 
@@ -126,6 +127,8 @@ class NewLogTests(ThreeNodesCase):
         page, proxy = self.open_with_incident(refused="/ws/events")
         page.wait_for("it polls", lambda: "New data arrives" in page.part("second"))
         self.restart_with_an_empty_log(proxy)
-        self.tell(self.connect(7, "node-7"), alive(7), elected(1, 7))
+        # The new log has more changes than the old one had.
+        self.tell(self.connect(7, "node-7"), alive(7), *(elected(shard, 7) for shard in range(24)))
+        proxy.release(self.daemon.http_port)
         page.wait_for("the new leader is shown", lambda: page.leads("7", shard=1) and page.mode == "live")
         self.assertEqual([row.get_attribute("data-node") for row in page.find("#rows .row")], ["7"])

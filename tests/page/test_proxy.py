@@ -106,6 +106,12 @@ class NginxTests(PageTestCase):
         page.wait_for("it is live again", lambda: page.mode == "live")
         self.assertEqual(page.text("#rows [data-node='3'] .status"), "dead")
 
+    def test_after_a_login_has_expired_the_wall_says_why_it_knows_no_node(self) -> None:
+        page = self.open_behind_nginx("/?wall")
+        self.expired.touch()
+        page.wait_for("it says why", lambda: "If a login has expired" in page.text("#wall .label"))
+        self.assertNotIn("up", page.text("#wall .tiles"))
+
     def test_the_title_of_a_background_tab_has_no_data_after_the_death_of_the_daemon(self) -> None:
         page = self.open_behind_nginx("/")
         page.run(HIDE_TAB)

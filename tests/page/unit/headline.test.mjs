@@ -28,3 +28,12 @@ test("refused tokens are shown once", () => {
   assert.deepEqual(warnings("No node sends data.", true, { rest, reason }), []);
   assert.deepEqual(warnings("No node has sent data yet.", true, { reason }), [reason]);
 });
+
+test("the last summary of a daemon that has stopped is left out if it only says that no node is connected", () => {
+  const restAfter = (title, severity) => {
+    const summary = { title, severity, nodes: { up: 0, total: 3 }, shards: {} };
+    return headlineOf({ time: { isLive: true, now: 9_000 }, isDisconnected: true, receivedAt: 0, summary }).rest;
+  };
+  assert.equal(restAfter("No node sends data.", null), "");
+  assert.equal(restAfter("Node 1 died.", "critical"), "Before that: Node 1 died.");
+});

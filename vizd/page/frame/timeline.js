@@ -142,10 +142,12 @@ export class Timeline {
 
   #drawRateText({ left, width }) {
     const { sizes, isEmpty, time } = this.page;
-    const rate = isEmpty ? 0 : eventRate(this.page, time.at);
-    if (!Number.isNaN(rate)) this.#lastRate = rate;
+    const rate = eventRate(this.page, time.at);
+    // The 0 of an empty daemon must not stay until its first whole step.
+    if (isEmpty || !Number.isNaN(rate)) this.#lastRate = rate;
+    const shown = isEmpty ? 0 : this.#lastRate;
     const hasRoom = sizes.total > sizes.x + width;
-    const text = hasRoom && !Number.isNaN(this.#lastRate) ? `${formatCount(Math.round(this.#lastRate))} events/s` : "";
+    const text = hasRoom && !Number.isNaN(shown) ? `${formatCount(Math.round(shown))} events/s` : "";
     setText(byId("rate"), text);
     setStyles(byId("rate"), { left: left + width + RATE_GAP });
   }

@@ -117,9 +117,10 @@ export class Wall {
   }
 
   #drawShardsNote(shards) {
-    const { summary, isSummaryStale } = this.page;
-    if (isSummaryStale) {
-      setPieces(this.shardsNote, NOT_KNOWN);
+    const { summary, isStale } = this.page;
+    if (isStale) {
+      // Without the bars, there is room for the whole reason.
+      setPieces(this.shardsNote, requestsText(this.page) || NOT_KNOWN);
       return;
     }
     const pieces = [];
@@ -145,10 +146,9 @@ export class Wall {
   #drawFooter(outage) {
     const { summary, isDisconnected } = this.page;
     const silences = silenceTexts(this.page).map((text) => `${text}.`);
-    const failure = requestsText(this.page);
     // In an old summary, "5 s ago" is no longer true.
     const also = isDisconnected ? "" : summary?.also;
-    const notes = [failure && `${failure}.`, ...silences, outage, also].filter(Boolean).join(" ");
+    const notes = [...silences, outage, also].filter(Boolean).join(" ");
     setTexts(this.footer, notes, clusterAndTime(this.page));
   }
 }
