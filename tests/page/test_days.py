@@ -41,6 +41,9 @@ class DayTests(PageTestCase):
         self.assertRegex(
             page.part("calm"), r"writes in 99\.94 % of the 1 d .*No writes40 sProbably no writes5 sNot known2\d d"
         )
+        # The second in which the node has connected has no rate. The types are listed after a whole one.
+        page.shown(".types [data-type=wal]")
+        self.tell(node, event_json("Wal.Fsync", 1, 0, node=1, ms=2))
         page.wait_for("the fsync is counted", lambda: "fsyncs on all nodes" in page.text(".stored"))
         self.assertEqual(violations(page), [])
         page.shown(".days [data-day=no]").click()

@@ -47,11 +47,13 @@ export class Stream {
     const { series } = store;
     // The newest step is not complete yet.
     const steps = series.steps(series.newest(at) - PLOT_STEPS, at).slice(0, -1);
-    const stepsWithData = steps.filter((step) => series.count(step) >= 0 && !isPartial(series, step, oldestAt));
-    const ratesOf = (type) => stepsWithData.map((step) => (series.count(step, [type]) / series.stepMs) * 1_000);
-    const rows = TYPES.map((type) => ({ type, rates: ratesOf(type) })).filter(({ rates }) => rates.some(Boolean));
-    setHidden(this.types.root, !stepsWithData.length);
-    setText(this.types.note, spansText(stepsWithData.length, series.stepMs, rows.length > 0));
+    const wholeSteps = steps.filter((step) => series.count(step) >= 0 && !isPartial(series, step, oldestAt));
+    const ratesOf = (type) => wholeSteps.map((step) => (series.count(step, [type]) / series.stepMs) * 1_000);
+    // A partial step has no rate, but its events have been sent.
+    const sentTypes = TYPES.filter((type) => steps.some((step) => series.count(step, [type]) > 0));
+    const rows = sentTypes.map((type) => ({ type, rates: ratesOf(type) }));
+    setHidden(this.types.root, !wholeSteps.length);
+    setText(this.types.note, spansText(wholeSteps.length, series.stepMs, rows.length > 0));
     setText(this.none, rows.length ? "" : "No node has sent an event in this time.");
     const width = Math.min(MAX_PLOT_WIDTH, sizes.storyWidth - BESIDE_PLOT);
     const createRow = (current) => this.#createButton(current, ["span.text", "canvas", "b"]);
