@@ -16,6 +16,7 @@ from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.incident_files import ReplayCase, events_in, exported
 from tests.support.web.served_log import serve_log
 from vizd.cli.commands.replay import _CheckedIncident
+from vizd.client.connected_nodes import DaemonNodes
 from vizd.events.watchers import WATCHER
 from vizd.incident_file.chunks import Head, write_chunk, write_file_header
 from vizd.incident_file.reader import IncidentReader
@@ -207,7 +208,7 @@ class InvalidEventTests(SynchronousTestCase):
     def test_the_command_passes_events_without_a_node_on_to_the_replay(self) -> None:
         window = {"window_start": 1, "window_end": 2, "events": [{}, None]}
         incident = _CheckedIncident(file_of(window), "daemon")
-        incident.protect({5: "db-5"})
+        incident.protect(DaemonNodes(connected={5: "db-5"}, has_real_nodes=False))
         self.assertIn(("window", window), list(incident.items()))
 
     def test_an_event_whose_shifted_time_is_too_large_is_skipped(self) -> None:
