@@ -26,7 +26,7 @@ class RealDaemonTests(VizctlCase):
 
     def report(self, node: int, kind: Any, open_count: int) -> None:
         self.publisher.send([VizEvent(swim=SwimEvt(node=node, kind=kind))])
-        self.daemon.wait_until(lambda: len(self.daemon.get("/api/incidents?open")[1]["incidents"]) == open_count)
+        self.daemon.wait_until(lambda: len(self.daemon.get("/api/incidents?open=true")[1]["incidents"]) == open_count)
 
     def die_and_return(self, node: int) -> None:
         self.report(node, SWIM_KIND_CONFIRM, open_count=1)

@@ -113,6 +113,11 @@ class ScriptedTests(VizctlCase):
         self.assertEqual(json.loads(done.stdout)["lost"], lost)
         self.assertIn("from=500&to=9000", daemon.targets[-1])
 
+    def test_findings_says_that_the_daemon_has_reached_a_limit(self) -> None:
+        answer = {"findings": [], "no_data": [], "truncated": True}
+        daemon = ScriptedDaemon(self, insight=[answer], state=[{"at": 4}], stats=[{"retention_ms": 4}])
+        self.assertIn("findings may be missing", self.vizctl("--url", daemon.url, "findings", "--json").stderr)
+
     def test_a_range_that_the_archive_knows_needs_no_warning(self) -> None:
         outside = {"from_ms": 1, "to_ms": 2, "stored_from_ms": 3, "stored_to_ms": 4}
         answer = {"incidents": [], "outside": outside, "unrecorded": []}

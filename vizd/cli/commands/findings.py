@@ -47,6 +47,9 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
     for finding in answer["findings"]:
         _print_finding(output, finding)
     output.warn_if_unrecorded(answer)
+    # A truncation with a time has had its warning.
+    if answer.get("truncated") and "complete_from_ms" not in answer:
+        output.print_warning("findings may be missing: there are more nodes, shards or problems than the daemon tracks")
     if answer["no_data"]:
         output.print_message("these rules have no input yet: " + ", ".join(answer["no_data"]))
 
