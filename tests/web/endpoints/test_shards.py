@@ -208,6 +208,18 @@ class LoadTests(SynchronousTestCase):
         self.serve(3, {1: 400, 2: 0, 3: 0})
         self.assertEqual(self.replica_rates()[0], (400, 40))
 
+    def test_reports_that_arrive_just_before_or_after_the_end_of_a_second_do_not_change_a_young_rate(self) -> None:
+        for delays_s in ([0.1, 0, 0.1, 0], [0, 0.1, 0, 0.1]):
+            cluster = self.cluster = ServedCluster(shards=1)
+            start_ms = cluster.served().json("/api/shards")["from_ms"]
+            rates = []
+            for second, delay_s in enumerate(delays_s, start=(cluster.now_ms - start_ms) // 1_000):
+                cluster.wait((start_ms - cluster.now_ms) / 1_000 + second + 0.95 + delay_s)
+                cluster.send(cluster.event("Lsm.Operations", 1, owner=0, node=1, writes_begun=40))
+                cluster.wait(0.5)
+                rates.append(self.shard()["writes_per_s"])
+            self.assertEqual(rates[1:], [40, 40, 40], delays_s)
+
     def test_reads_count_once_if_the_first_leader_returns_and_leads_again(self) -> None:
         self.fail_over()
         self.serve(20, {2: 400, 3: 0})

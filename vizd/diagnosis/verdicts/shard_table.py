@@ -39,6 +39,7 @@ class _Replica:
     :ivar pressure: the highest reported write pressure; ``None`` if none was reported.
     :ivar heat: the highest reported heat of a slot; ``None`` if none was reported.
     :ivar reads: the reads that have begun in the counted seconds of its node; ``writes`` likewise.
+    :ivar first_report_ms: when its first report of operations in the span has arrived; ``None`` before that.
     """
 
     fsyncs_ms: list[int] = field(default_factory=list)
@@ -47,6 +48,7 @@ class _Replica:
     heat: float | None = None
     reads: int = 0
     writes: int = 0
+    first_report_ms: int | None = None
 
     def fields(self) -> dict[str, Any]:
         """Return the measurements as a row has them."""
@@ -119,10 +121,21 @@ class ShardStorage:
                 replica.heat = _highest((replica.heat, _data(fragment)["heat"]))
             elif kind == "WritePressureUpdate":
                 replica.pressure = _highest((replica.pressure, _data(fragment)["kind"]["ratio"]))
-            elif kind == "Operations" and (window.start_ms - self.from_ms) // 1_000 in self._seconds_of(facet.nodes[0]):
-                counts = _data(fragment)["kind"]
-                replica.reads += counts["reads_begun"]
-                replica.writes += counts["writes_begun"]
+            elif kind == "Operations":
+                self._add_report(facet.nodes[0], replica, fragment, window.start_ms)
+
+    def _add_report(self, node: int, replica: _Replica, fragment: bytes, at_ms: int) -> None:
+        """Count a report of operations that has arrived at ``at_ms``, if its second is counted."""
+        if replica.first_report_ms is None:
+            replica.first_report_ms = at_ms
+        # Reports keep the rhythm of the first one. By their exact times, those near the end of a second would fall on
+        # either side of it, so that a second could have two or none.
+        first_second = (replica.first_report_ms - self.from_ms) // 1_000
+        second = first_second + round((at_ms - replica.first_report_ms) / 1_000)
+        if second in self._seconds_of(node):
+            counts = _data(fragment)["kind"]
+            replica.reads += counts["reads_begun"]
+            replica.writes += counts["writes_begun"]
 
     def _seconds_of(self, node: int) -> set[int]:
         """Return the indexes of the span's whole seconds in which the events of a node are complete and not late."""
