@@ -1,5 +1,6 @@
 """The page must not show an old state as the present one: of a stopped daemon, a replaced log, or an ended incident."""
 
+import socket
 import time
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
@@ -13,6 +14,16 @@ from tests.support.processes.daemon import Daemon
 from tests.support.tcp_proxy import Proxy
 
 HOUR_MS = 3_600_000
+HANDSHAKE = (
+    b"GET /ws/events HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+    b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
+)
+RECORD_HEADERS = """
+    window.headers = new Set();
+    const header = document.querySelector("header");
+    const record = () => headers.add(`${document.title} ${header.innerText}`);
+    new MutationObserver(record).observe(header, { childList: true, characterData: true, subtree: true });
+"""
 
 
 def query(page: Page) -> dict[str, list[str]]:
@@ -91,9 +102,17 @@ class TimeWithoutDataTests(ThreeNodesCase):
         self.tell(self.nodes[1], elected(1, 1))
         page = self.open()
         page.wait_for("the leader is shown", lambda: page.leads("1", shard=1))
+        # The daemon waits for a client that does not answer its close. Meanwhile it answers only requests.
+        sleeper = socket.create_connection(("127.0.0.1", self.daemon.http_port))
+        self.addCleanup(sleeper.close)
+        sleeper.sendall(HANDSHAKE)
+        self.daemon.wait_for_stats(lambda stats: stats["connected_clients"] == 2)
+        page.run(RECORD_HEADERS)
         self.daemon.end()
         page.wait_for("it has no data", lambda: "has had no data" in page.part("headline"))
-        self.assertNotRegex(page.part("header"), "[Nn]o node")
+        headers = page.run("return [...headers].join()")
+        self.assertIn("has had no data", headers)
+        self.assertNotRegex(headers, "[Nn]o node|proxy")
         page.press(Keys.LEFT)
         page.wait_for("it says why", lambda: "The daemon does not answer." in page.part("headline"))
         self.assertNotRegex(page.run("return document.body.innerText"), "(?i)loading")

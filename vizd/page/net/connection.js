@@ -20,6 +20,8 @@ const STALE_AFTER_TRIES = 2;
 const CLOSE_AFTER_MS = 10_000;
 /** The waits before the first, second and further tries. The last one repeats. */
 const RETRY_MS = [300, 1_000, 2_000, 4_000, 8_000];
+/** The reason with which a daemon that stops closes the socket. The code alone could also be from a proxy. */
+const SHUTDOWN_REASON = "the daemon is shutting down";
 
 /** All times of this class are by `performance.now()`. */
 export class Connection {
@@ -88,7 +90,10 @@ export class Connection {
       this.#ping();
     };
     socket.onmessage = ({ data }) => this.#receive(JSON.parse(data));
-    socket.onclose = () => this.#planRetry();
+    socket.onclose = ({ reason }) => {
+      this.#planRetry();
+      if (reason === SHUTDOWN_REASON) this.#noteShutdown();
+    };
   }
 
   send(message) {
@@ -165,6 +170,12 @@ export class Connection {
     const silentMs = now - this.receivedAt;
     if (silentMs >= STALE_AFTER_MS || this.#tries > STALE_AFTER_TRIES) this.#setStale(true);
     this.on.status();
+  }
+
+  /** The daemon has ended the streams of its nodes too, so what it still says is not the state of the cluster. */
+  #noteShutdown() {
+    this.#blockDetector.daemonStops();
+    this.#setStale(true);
   }
 
   /** Close the socket without a retry. */
