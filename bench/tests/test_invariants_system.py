@@ -71,7 +71,9 @@ class InvariantTests(SynchronousTestCase):
         report = self.check("--retention-s=5.9", "--seconds=12", budgets=True)
         # All these cases have occurred in the run.
         for kind in report["clients"]:
-            self.assertGreater(kind["events"], 0, kind)
+            # A poller only asks for the past.
+            received = kind["past_events"] if kind["kind"] == "polling" else kind["events"]
+            self.assertGreater(received, 0, kind)
         self.assertEqual(report["clients"][0]["events"], 14_400)
         without_budget = [kind for kind in report["clients"] if not kind["kind"].startswith("budget")]
         self.assertGreater(sum(kind["reconnects"] for kind in without_budget), 0)
