@@ -2,19 +2,23 @@
 
 import asyncio
 import io
+import json
 import re
 from contextlib import redirect_stdout
 from typing import Any
 
 from tests.support.events.decoded import event_json
+from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.vizctl import VizctlCase
 from tests.support.web.scripted_daemon import ScriptedDaemon
+from vizd.cli import followed_names
 from vizd.cli.commands import tail
 from vizd.cli.filters import FilterOptions
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import time_text
+from vizd.wire.vizd_pb2 import VizEvent, WalEvt
 
 COMMANDS_WITH_AT = ("state", "shards", "incidents")
 
@@ -37,6 +41,45 @@ class FutureTests(VizctlCase):
         self.vizctl("--url", url, "incidents", "--at", str(end_ms + 60_000))
         error = self.trouble("--url", url, "incidents", "--at", str(end_ms + 60_001))
         self.assertIn(f"nothing is known after {time_text(end_ms)}", error)
+
+
+class ReplacedNodeTests(VizctlCase):
+    def test_tail_has_each_event_of_a_later_node_with_the_name_once(self) -> None:
+        self.patch(followed_names, "INTERVAL_S", 3_600)
+        output = io.StringIO()
+        publishers = {1: self.daemon.publisher(1, "db"), 2: self.daemon.publisher(2, "other")}
+
+        def send(node: int, ms: int) -> None:
+            publishers[node].send([VizEvent(wal=WalEvt(node=node, fsync=WalEvt.Fsync(ms=ms)))])
+            publishers[node].wait_stored()
+
+        def printed() -> list[int]:
+            lines = output.getvalue().split("\n")[:-1]
+            return [json.loads(line)["event"]["data"]["kind"]["ms"] for line in lines]
+
+        def replace_node() -> None:
+            self.daemon.wait_for_stats(lambda stats: stats["connected_clients"] == 1)
+            publishers[15] = self.daemon.publisher(15, "db")
+            send(15, ms=2)
+            send(1, ms=3)
+            self.daemon.wait_until(lambda: 3 in printed())
+            followed_names.INTERVAL_S = 0
+            for node, ms in (1, 4), (2, 99), (15, 5), (15, 6):
+                send(node, ms)
+            self.daemon.wait_until(lambda: 6 in printed())
+
+        async def follow() -> None:
+            options = CommonOptions(url=self.url, is_json=True)
+            by_name = FilterOptions(nodes=["db"], types=["Wal"], shards=[])
+            printing = asyncio.create_task(tail.print_stream(options, Subscription(state="none"), by_name))
+            await asyncio.to_thread(replace_node)
+            printing.cancel()
+
+        self.addCleanup(lambda: [publisher.close() for publisher in publishers.values()])
+        send(1, ms=1)
+        with redirect_stdout(output):
+            asyncio.run(asyncio.wait_for(follow(), TIMEOUT_S))
+        self.assertEqual(sorted(printed()), [2, 3, 4, 5, 6])
 
 
 class WithoutDaemonTests(VizctlCase):

@@ -18,7 +18,7 @@ from vizd.client.api import Api
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.selection import ID_EXCLUSION, KIND_EXCLUSION, MAX_ID, IdSelection, KindSelection, split_list
 
-__all__ = ["FilterOptions", "resolve_filter", "with_filter_options"]
+__all__ = ["FilterOptions", "resolve_filter", "select_nodes", "with_filter_options"]
 
 _NUMBERED_NODE = re.compile(r"(?:node[ -]?)?0*([0-9]{1,10})")
 """``2``, ``node 2`` or ``node-02``. The group is the number without leading zeros."""
@@ -224,6 +224,16 @@ async def _resolve_nodes(output: Output, api: Api, words: Sequence[str]) -> list
             output.print_warning(_unknown_node_text(word, labels))
         nodes += [_keep_exclusion(typed, node) for node in matches]
     return nodes
+
+
+async def select_nodes(api: Api, words: Sequence[str], names: Mapping[int, str]) -> list[int | str]:
+    """Return what ``--nodes`` selects among nodes with these names. A word that means no node is left out."""
+    labels = distinct_labels(names, await read_labels(api))
+    return [
+        _keep_exclusion(typed, node)
+        for typed in words
+        for node in _matching_nodes(typed.removeprefix(ID_EXCLUSION), names, labels)
+    ]
 
 
 def _matching_nodes(word: str, names: Mapping[int, str], labels: Mapping[int, str]) -> list[int]:

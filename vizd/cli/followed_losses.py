@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterator, Mapping
 from typing import Any, NoReturn
 
+from vizd.cli.followed_names import FollowedNames
 from vizd.cli.output import Output
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
@@ -18,8 +19,8 @@ _SETTLE_MS = 2_000
 _SECOND_MS = 1_000
 
 
-async def warn_about_losses(output: Output, api: Api, nodes: IdSelection, from_ms: int) -> NoReturn:
-    """Report each loss of these nodes since a time once, until the task is cancelled. ``output.clock`` must be set."""
+async def warn_about_losses(output: Output, api: Api, selected: FollowedNames, from_ms: int) -> NoReturn:
+    """Report each loss of the selected nodes since a time once, until cancelled. ``output.clock`` must be set."""
     # A loss has the time at which its window starts, which can be a second earlier.
     from_ms -= _SECOND_MS
     # The daemon counts losses in whole seconds, so ranges with such ends have none in common.
@@ -37,6 +38,7 @@ async def warn_about_losses(output: Output, api: Api, nodes: IdSelection, from_m
             continue
         # A stale daemon may still store windows of this time.
         if "stale" not in coverage:
+            nodes = IdSelection.parse(selected.subscription.nodes)
             output.warn_if_events_are_missing({"lost": list(_losses(coverage, nodes))})
             from_ms = to_ms
 

@@ -16,6 +16,7 @@ import click
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.followed_history import Restart, position_at, wait_for_restart
 from vizd.cli.followed_losses import warn_about_losses
+from vizd.cli.followed_names import CatchUp, FollowedNames
 from vizd.cli.last_events import LAST_TYPE, LastEvents
 from vizd.cli.lookup import load_node_names, read_state_without_events, read_totals, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
@@ -24,10 +25,9 @@ from vizd.cli.running import run_to_end
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Batch, Connected, Disconnected, Error, Event, Gap
+from vizd.client.messages import Batch, Connected, Disconnected, Error, Event, Gap, PositionAt
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
-from vizd.events.selection import IdSelection
 
 __all__ = ["print_stream", "tail"]
 
@@ -93,7 +93,7 @@ async def print_stream(
         if position is not None:
             # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
             subscription = replace(subscription, position=position, max_lag_ms=0)
-        await printer.print_stream(options, subscription, last_events)
+        await printer.print_stream(options, FollowedNames(api, filter_options.nodes, subscription), last_events)
 
 
 class _StreamPrinter:
@@ -113,7 +113,6 @@ class _StreamPrinter:
         """When an unknown node has last caused such a request."""
         self._is_stalled = False
         """Whether the last batch was provisional. The user has then been told that the daemon can't store events."""
-        self._nodes = IdSelection()
         self._loss_warnings: asyncio.Task[None] | None = None
 
     async def load_names(self) -> None:
@@ -126,46 +125,64 @@ class _StreamPrinter:
             # Counted from the end, so that slow requests leave time for the events.
             self._names_loaded_at_s = time.monotonic()
 
-    async def print_stream(self, options: CommonOptions, subscription: Subscription, last_events: LastEvents) -> None:
+    async def print_stream(self, options: CommonOptions, selected: FollowedNames, last_events: LastEvents) -> None:
         """Print the stream until the task is cancelled."""
-        self._nodes = IdSelection.parse(subscription.nodes)
+        subscriber = options.subscriber(selected.subscription)
         try:
-            await self._print_messages(options.subscriber(subscription), last_events)
-            # That returns only with ``fills_restarts``, after a restart of the daemon.
             while True:
-                restart = await wait_for_restart(options, self.reached_ms, on_retry=self._output.print_disconnected)
-                self._print_restart_gap(restart)
-                subscriber = options.subscriber(replace(subscription, position=restart.position), wait=True)
-                await self._print_messages(subscriber, last_events)
+                if catch_up := await self._print_messages(subscriber, selected, last_events):
+                    await self._print_events(catch_up.events)
+                    position = catch_up.position
+                else:
+                    restart = await wait_for_restart(options, self.reached_ms, on_retry=self._output.print_disconnected)
+                    self._print_restart_gap(restart)
+                    position = restart.position
+                # With a limit on the lag, the daemon would skip the events since that position as too old.
+                subscription = replace(selected.subscription, position=position, max_lag_ms=0)
+                subscriber = options.subscriber(subscription, wait=True)
         finally:
             if self._loss_warnings is not None:
                 self._loss_warnings.cancel()
 
-    async def _print_messages(self, subscriber: Subscriber, last_events: LastEvents) -> None:
-        """Connect, and print the stream. With ``fills_restarts``, return at a ``restart`` gap without printing it."""
+    async def _print_messages(
+        self, subscriber: Subscriber, selected: FollowedNames, last_events: LastEvents
+    ) -> CatchUp | None:
+        """Connect, and print the stream until a name selects a further node.
+
+        With ``fills_restarts``, return ``None`` at a ``restart`` gap, without printing it.
+        """
         async with subscriber as stream:
             async for message in stream:
                 match message:
                     case Connected():
-                        self._follow_losses(message)
+                        self._note_connection(message, selected)
                     case Batch():
                         await self._print_batch(message, last_events)
                     case Gap(reason="restart") if self._fills_restarts:
-                        return
+                        return None
                     case Gap():
                         self._print_gap(message)
                     case Disconnected():
                         self._output.print_disconnected(message)
                     case Error():
                         raise DaemonError(f"{self._api.address.url}: {message.message}")
+                # While no event passes the filter, a position arrives every few seconds.
+                has_advanced = isinstance(message, Batch | PositionAt) and not self._is_stalled
+                if has_advanced and (catch_up := await selected.renew(self.reached_ms)):
+                    return catch_up
+        return None
 
-    def _follow_losses(self, connected: Connected) -> None:
-        """Set the clock, and start the warnings about lost events at the first connection."""
+    def _note_connection(self, connected: Connected, selected: FollowedNames) -> None:
+        """Set the clock. At the first connection, start to follow the names and the losses."""
         clock = self._output.clock
         clock.set_from(connected)
-        if self._loss_warnings is None:
-            warning = warn_about_losses(self._output, self._api, self._nodes, from_ms=clock.now_ms())
-            self._loss_warnings = asyncio.create_task(warning)
+        if self._loss_warnings is not None:
+            return
+        if selected.subscription.position is None:
+            self.reached_ms = connected.server_time_ms
+        selected.start_at(self.reached_ms)
+        warning = warn_about_losses(self._output, self._api, selected, from_ms=clock.now_ms())
+        self._loss_warnings = asyncio.create_task(warning)
 
     def _print_restart_gap(self, restart: Restart) -> None:
         """Print the gap between two logs, whose numbers of windows and events are not known."""
@@ -184,13 +201,15 @@ class _StreamPrinter:
         self._is_stalled = batch.provisional
         if batch.provisional:
             return
-        events = await last_events.new_events_of(batch)
+        await self._print_events(await last_events.new_events_of(batch))
+        self.reached_ms = batch.data.window_end
+
+    async def _print_events(self, events: Sequence[Event]) -> None:
         if events:
             await self._renew_names(events)
         for event in events:
             self._output.print_event(event)
         sys.stdout.flush()
-        self.reached_ms = batch.data.window_end
 
     async def _renew_names(self, events: Sequence[Event]) -> None:
         """Request the names if they are old, or lack the node of one of these events."""
