@@ -64,6 +64,12 @@ class DaemonTests(VizctlCase):
         self.assertEqual([loss["events"] for loss in self.items("history", "--last", "9")[-1]["lost"]], [900])
         self.assertNotIn("warning", self.messages("history", "--nodes", "1"))
 
+    def test_export_names_lost_events(self) -> None:
+        self.publish()
+        self.assertNotIn("warning", self.messages("export", self.mktemp()))
+        self.lose_events(900)
+        self.assertRegex(self.messages("export", self.mktemp()), r"warning: .*lost.* 900 events of db-4 ")
+
     def test_history_with_follow_names_earlier_losses(self) -> None:
         self.lose_events(900)
         for options in ((), ("--last", "9")):

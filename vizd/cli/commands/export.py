@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
 from vizd.cli.export_parts import part_file_name, select_files
-from vizd.cli.lookup import daemon_now_ms, resolve_span
+from vizd.cli.lookup import daemon_now_ms, load_node_names, read_totals, resolve_span
 from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
@@ -98,6 +98,7 @@ async def export_file(
     if exported.pending_from_ms is not None:
         end_text = time_text(exported.pending_from_ms)
         output.print_warning(f"the file ends at {end_text}, because the rest is not final: export it again later")
+    await _warn_if_events_are_missing(options, output, exported)
 
     saved_parts = []
     if incident_id is not None and other_parts:
@@ -114,6 +115,20 @@ def _progress_of(destination: _Destination, update_bar: Callable[[int, int, int]
         update_bar(at_ms, start_ms, bar_end_ms)
 
     return show_progress
+
+
+async def _warn_if_events_are_missing(options: CommonOptions, output: Output, exported: Exported) -> None:
+    """Name the unrecorded times and the lost events of a saved file, as ``history`` does for its range."""
+    try:
+        async with options.api() as api:
+            totals = await read_totals(api, exported.from_ms, exported.to_ms)
+            if "lost" in totals:
+                await load_node_names(output, api)
+    except DaemonError as error:
+        # The file is whole, so the command succeeds.
+        output.print_warning(f"it is not known whether nodes have lost events in this time: {error}")
+        return
+    output.warn_if_events_are_missing(totals)
 
 
 async def _save_parts(
