@@ -142,3 +142,25 @@ class PastTests(PageTestCase):
             page.wait_for(
                 f"the window is {minutes}", lambda is_=minutes: self.query(page).get("window", [None]) == [is_]
             )
+
+
+class StoppedDaemonTests(PageTestCase):
+    """The daemon has run for 10 s, was stopped for 40 s, and has run again."""
+
+    def start_daemon(self, *options: str) -> Daemon:
+        directory = Path(self.mktemp()).absolute()
+        now_ms = time.time_ns() // 1_000_000
+        self.first_ms = now_ms - 60_000
+        stopped_ms = range(self.first_ms + 10_000, self.first_ms + 50_000)
+        write_log(directory, self.first_ms, now_ms - STEP_MS, self.events_at, gap_ms=stopped_ms)
+        return super().start_daemon("--data-dir", str(directory), *options)
+
+    def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
+        yield window_event("Swim.Alive", 1, None, at_ms, node=1)
+
+    def test_a_time_at_which_it_was_stopped_says_nothing_about_the_nodes(self) -> None:
+        page = self.open(f"/?at={self.first_ms + 30_000}")
+        page.wait_for("it names the stop", lambda: "Nothing is stored from" in page.shown("#headline-text").text)
+        self.assertEqual(page.driver.title, "No data - NoriKV")
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?at={self.first_ms + 5_000}")
+        page.wait_for("it has a summary", lambda: " up" in page.shown("#headline-text").text)

@@ -200,6 +200,15 @@ export class PageState {
     return !this.time.isLive && this.time.instant < this.oldestAt;
   }
 
+  /** The period around the shown time of which the daemon has no record, as while it was stopped; else undefined. */
+  get unrecorded() {
+    const { isLive, instant } = this.time;
+    if (isLive) return undefined;
+    // A period from 0 is the time before the buffer.
+    const periods = this.#answerForShownTime?.unrecorded ?? [];
+    return periods.find(({ from_ms, to_ms }) => from_ms > 0 && from_ms < instant && instant < to_ms);
+  }
+
   /** Whether the user has gone to a step, and the first answer that includes it has not arrived yet. */
   get #awaitsStep() {
     const { visit, time, pastAnswer } = this;

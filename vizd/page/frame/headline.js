@@ -36,6 +36,7 @@ export function headlineOf(/** @type {Page} */ page) {
   if (!summary && !time.isLive && page.isOutOfDate) return unloadedHeadline(page);
   if (!summary && time.isLive) return withoutData("Connecting to the daemon.");
   if (!summary) return withoutData(`Loading ${formatClock(time.at)}.`);
+  if (page.unrecorded) return unrecordedHeadline(page.unrecorded);
   const silences = silenceTexts(page).map((text) => ["text", text]);
   if (summary.stale) return withoutData(summary.title, summary.rest, [["", withoutStop(summary.also)], ...silences]);
   return summaryHeadline(page, silences);
@@ -67,6 +68,12 @@ function disconnectedHeadline(/** @type {Page} */ { time, summary, receivedAt })
   const rest = `Before that: ${summary.title}`;
   if (summary.stale) return withoutData(first, rest);
   return withoutData(first, rest, [["", `At ${formatClock(receivedAt)}`], ...countsText(summary)]);
+}
+
+/** The summary of such a time would say that no node sends data, although it was the daemon that did not listen. */
+function unrecordedHeadline({ from_ms, to_ms }) {
+  const first = `Nothing is stored from ${formatClock(from_ms)} to ${formatClock(to_ms)}.`;
+  return withoutData(first, "The daemon did not run, or stored nothing.");
 }
 
 function unloadedHeadline(/** @type {Page} */ page) {

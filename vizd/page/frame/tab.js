@@ -26,7 +26,8 @@ export class Tab {
   draw() {
     const { page } = this;
     const { time, summary } = page;
-    const hasData = summary !== undefined && !(page.isDisconnected && time.isLive) && !page.isRefused;
+    const isOld = (page.isDisconnected && time.isLive) || page.isRefused;
+    const hasData = summary !== undefined && !isOld && !page.unrecorded;
     const state = hasData ? titlePrefix(time, summary) + summary.short : "No data";
     const title = `${state} - ${page.stats?.cluster_name ?? "NoriKV"}`;
     if (document.title !== title) document.title = title;
