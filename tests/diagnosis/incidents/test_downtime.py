@@ -146,6 +146,19 @@ class StartTests(DowntimeTests):
         self.assertEqual(incident.from_ms, self.stop_ms + 20_000)
         self.assertEqual(self.time_in("risk"), self.cluster.now_ms - incident.from_ms)
 
+    def test_a_second_death_dates_the_outage_if_the_first_was_before_the_stop(self) -> None:
+        cluster = self.cluster
+        cluster.kill(3)
+        cluster.apply(10, 1, 2)
+        self.stop_daemon()
+        cluster.resume(1)
+        self.deliver_writes(1, range(20))
+        cluster.report("Suspect", [2], by=[1], age_ms=self.age_ms(20), **IN_TIME)
+        cluster.report("Confirm", [2], by=[1], age_ms=self.age_ms(24), **IN_TIME)
+        cluster.wait(30)
+        self.assertEqual(cluster.one().impact.outages, ((self.stop_ms + 20_000, None),))
+        self.assertEqual(self.time_in("no") + self.time_in("risk"), cluster.now_ms - self.stop_ms - 20_000)
+
     def test_a_suspicion_that_was_withdrawn_dates_no_later_death(self) -> None:
         cluster = self.cluster
         self.stop_daemon()

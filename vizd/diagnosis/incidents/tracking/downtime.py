@@ -136,13 +136,22 @@ class Downtime:
             return None
         return self.backlog.missed_ms.get(node)
 
+    def _was_down_throughout(self, node: int) -> bool:
+        """Return whether a node is down, and nothing has shown it alive since the downtime began."""
+        member = self._cluster.members.get(node)
+        status = self._cluster.statuses.nodes.get(node)
+        if member is None or status is None or not status.is_down:
+            return False
+        return member.heard_ms <= self.backlog.from_ms and node not in self.backlog.last_alive_ms
+
     def _stop_ms(self, shard: int) -> int | None:
         """Return when a shard stopped in the downtime because nodes went away; ``None`` if nothing shows that."""
         status = self._cluster.statuses.shards.get(shard)
         if status is None:
             return None
         missed = {node: at_ms for node in status.replicas if (at_ms := self.missed_ms(node)) is not None}
-        has_lost_majority = 2 * len(missed) >= len(status.replicas)
+        away = missed.keys() | filter(self._was_down_throughout, status.replicas)
+        has_lost_majority = 2 * len(away) >= len(status.replicas)
         if not missed or not (has_lost_majority or status.latest_leader in missed):
             return None
         has_written_since = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000 >= self.backlog.to_ms
