@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from vizd.diagnosis.findings.rules.node_displaced import NodeDisplaced
-from vizd.diagnosis.verdicts.labels import short_name
+from vizd.diagnosis.verdicts.labels import contrasting_names
 from vizd.eventlog.interfaces import Stall
 from vizd.eventlog.marks import PublisherId
 from vizd.folds import Folds
@@ -84,10 +84,7 @@ class ClusterQueries:
     def _stored_members(self) -> list[ClusterMember]:
         """Return the members as of the newest stored window."""
         cluster = self.folds.cluster
-        displaced = {
-            node: ClusterMember(process, short_name(node, process.name), is_talking=False)
-            for node, process in NodeDisplaced.displaced_processes(self.folds.insight.rules).items()
-        }
+        displaced_processes = NodeDisplaced.displaced_processes(self.folds.insight.rules)
         members = []
         for node, status in cluster.statuses.nodes.items():
             heard_ms_ago = None
@@ -96,13 +93,17 @@ class ClusterQueries:
                 # The first connect of its process counts as hearing from it.
                 last_heard_ms = max(evidence.heard_ms, evidence.process_ms)
                 heard_ms_ago = cluster.time.now_ms - last_heard_ms
+            displaced = None
+            if former_process := displaced_processes.get(node):
+                label, _ = contrasting_names(node, former_process.name, status.name)
+                displaced = ClusterMember(former_process, label, is_talking=False)
             incarnation = cluster.members.incarnation(node) or 0
             member = ClusterMember(
                 publisher=PublisherId(node, status.name or "", incarnation),
                 label=status.label,
                 is_talking=cluster.members.is_talking(node),
                 heard_ms_ago=heard_ms_ago,
-                displaced=displaced.get(node),
+                displaced=displaced,
             )
             members.append(member)
         return members

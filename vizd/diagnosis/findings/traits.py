@@ -24,7 +24,7 @@ class Traits:
     :ivar is_sign_of_partition: a partition explains its problems, whatever the precedence.
     :ivar explains_absence: its title replaces the verdict about a node that is away.
     :ivar is_displacement: another process has the number of its node, so the verdict is not about that node. Its
-        problems have the value ``former``, the label of the node.
+        problems have the values ``former`` and ``rival``, the labels of the node and of that process.
     :ivar is_outage: its problems are shards that take no writes, or probably none.
     :ivar writes_reason: the ``ShardStatus.writes_reason`` of its problems, if they have only one.
     :ivar explains_shards: a problem of a node can be the reason for problems of its shards that start later.

@@ -11,7 +11,7 @@ from collections.abc import Collection
 
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED, inflected, joined
 
-__all__ = ["MAX_NAME", "Labels", "short_name"]
+__all__ = ["MAX_NAME", "Labels", "contrasting_names", "short_name"]
 
 MAX_NAME = 24
 """A name with more characters is shortened. It loses its middle, because names often differ only at the end."""
@@ -62,6 +62,18 @@ def short_name(number: int, name: str | None, limit: int = MAX_NAME) -> str:
     if any(unicodedata.bidirectional(character) in _RIGHT_TO_LEFT for character in word):
         return f"{_ISOLATE}{word}{_END_ISOLATE}"
     return word
+
+
+def contrasting_names(number: int, one: str, other: str | None) -> tuple[str, str]:
+    """Return the ``short_name`` of two processes with one number, or longer forms if these would be equal.
+
+    The host names of two clusters often differ only in their domains.
+    """
+    for limit in (MAX_NAME, _MAX_LONG_NAME, _MAX_READ_NAME):
+        names = short_name(number, one, limit), short_name(number, other, limit)
+        if names[0] != names[1]:
+            break
+    return names
 
 
 def _as_word(name: str) -> str:

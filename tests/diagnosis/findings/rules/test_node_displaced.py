@@ -48,6 +48,42 @@ class NodeDisplacedTests(ScriptedTests):
             incident.advice[1], Advice("Only if other replaces db-3 for good, accept that.", "vizctl forget db-3")
         )
 
+    def test_names_that_differ_only_in_their_domains_are_told_apart(self) -> None:
+        for domain in "svc.cluster.local", "with-a-very-long-name-for-its-namespace.svc.cluster.local":
+            real, other = f"kv-3.prod.{domain}", f"kv-3.test.{domain}"
+            self.cluster = ScriptedCluster(names={1: "db-1", 2: "db-2", 3: real}, leaders=[1])
+            self.refuse(PublisherId(3, other, 77))
+            self.cluster.close(3)
+            self.take_over(PublisherId(3, other, 77))
+            [incident] = self.cluster.incidents.open_incidents()
+            self.assertEqual(incident.title, f"The process of {real} is gone, and {other} has taken its number.")
+            self.assertIn(f"the process of {real}. If {other} belongs to", incident.advice[0].text)
+            acceptance = Advice(f"Only if {other} replaces {real} for good, accept that.", f"vizctl forget {real}")
+            self.assertEqual(incident.advice[1], acceptance)
+
+    def test_each_step_names_the_process_that_had_the_number_then(self) -> None:
+        self.refuse()
+        self.cluster.wait(2)
+        self.cluster.close(3)
+        self.cluster.wait(1)
+        self.cluster.report("Confirm", [3], by=[1, 2])
+        self.cluster.wait(6)
+        self.take_over()
+        steps = [
+            "A second process tried to publish as db-3.",
+            "db-3 disconnected.",
+            "Swim confirmed db-3 as dead.",
+            "Another process took the number of db-3.",
+        ]
+        self.assertEqual([step.text for step in self.cluster.one().steps], steps)
+        self.cluster.send(marks=[mark_of(OTHER, connected=False, end="closed")])
+        self.cluster.wait(15)
+        self.cluster.start(3)
+        self.cluster.wait(5)
+        texts = [step.text for step in self.cluster.one().steps]
+        self.assertEqual(texts[:5], [*steps, "other disconnected."])
+        self.assertIn("db-3 came back with a new process.", texts[5:])
+
     def test_several_nodes_are_all_named(self) -> None:
         others = [PublisherId(2, "another", 78), OTHER]
         self.cluster.send(marks=[mark_of(each, refused=True) for each in others])

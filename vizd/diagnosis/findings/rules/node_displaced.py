@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Wording, after_s
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
-from vizd.diagnosis.verdicts.labels import short_name
+from vizd.diagnosis.verdicts.labels import contrasting_names
 from vizd.diagnosis.verdicts.nodes.members import SILENCE_MS
 from vizd.diagnosis.verdicts.status import FORGOTTEN
 from vizd.eventlog.marks import SILENT, PublisherId, PublisherMark
@@ -50,7 +50,7 @@ class NodeDisplaced(Rule):
     traits = Traits(precedence=9, is_displacement=True, explains_shards=True)
     wording = Wording(
         title=(
-            "<the process of {former} is gone, and {node} has taken its number"
+            "<the process of {former} is gone, and {rival} has taken its number"
             "|{node} [has|have] taken the [number of a node that is|numbers of nodes that are] gone>"
         ),
         ended="<another process had taken the number of {former}|other processes had taken the numbers of nodes>",
@@ -59,8 +59,8 @@ class NodeDisplaced(Rule):
     )
     advice = Guidance(
         action=(
-            "Check the <host and the process of {former}|nodes that are gone>. If {node} [belongs|belong] to another"
-            " cluster, send [its|their] events to the daemon of that cluster."
+            "Check the <host and the process of {former}|nodes that are gone>. If <{rival} belongs|{node}"
+            " [belongs|belong]> to another cluster, send [its|their] events to the daemon of that cluster."
         ),
         check="Look at the <log of {former}|logs of the nodes that were gone> around {since}.",
     )
@@ -166,9 +166,10 @@ class NodeDisplaced(Rule):
         if not contest.is_displaced or contest.runs_until_ms:
             self.cases.end_condition({"node": owner.node})
             return
-        rival = self.cluster.node_text(owner.node)
+        holder = self.cluster.members.get(owner.node)
+        former, rival = contrasting_names(owner.node, owner.name, holder.name if holder else None)
         detail = f"{owner.name} has ended without a leave, and {rival}, which was refused before, has taken its number."
-        self.cases.report_condition({"node": owner.node}, detail, values={"former": short_name(owner.node, owner.name)})
+        self.cases.report_condition({"node": owner.node}, detail, values={"former": former, "rival": rival})
 
     def _end_contest(self, node: int) -> None:
         self._contests.pop(node, None)

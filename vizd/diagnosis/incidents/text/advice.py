@@ -132,7 +132,7 @@ def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvi
 
 def _acceptance(cluster: Cluster, displacement: Problem) -> Advice:
     """Return how to accept the process that has taken the number of a node."""
-    text = _fill_in(cluster, "Only if {node} replaces {former} for good, accept that.", [displacement])
+    text = _fill_in(cluster, "Only if {rival} replaces {former} for good, accept that.", [displacement])
     return Advice(text, shlex.join(["vizctl", "forget", displacement.values["former"]]))
 
 

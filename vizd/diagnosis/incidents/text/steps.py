@@ -8,6 +8,8 @@ series of what has ended, and these are joined with the new ones.
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple, TypeVar
 
+from msgspec.structs import replace
+
 from vizd.diagnosis.findings.case import LAPSED, OVER
 from vizd.diagnosis.incidents.incident import Step
 from vizd.diagnosis.incidents.spans import overlap
@@ -78,6 +80,8 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
     repeats = _repeated_restarts(absences)
     all_series = _join([*record.series, *_new_series(problems, absences, repeats)])
     all_series += map(_restarts_series, repeats.values())
+    displacements = [problem for problem in record.problems if problem.traits.is_displacement and problem.values]
+    all_series = list(_without_takeovers(all_series, displacements))
     # ``earlier_steps`` already describe the others.
     new_series = [series for series in sorted(all_series, key=_order) if series.at_ms > record.earlier_ms]
     outage_steps = [series for series in new_series if series.is_outage]
@@ -89,7 +93,7 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
     outage_steps = _first_and_last(outage_steps, MAX_STEPS - room_for_others)
     other_steps = _first_and_last(other_steps, MAX_STEPS - len(outage_steps))
     shown = _in_order([*other_steps, *outage_steps])
-    steps = [step if isinstance(step, Step) else _step_of(step, labels) for step in shown]
+    steps = [step if isinstance(step, Step) else _step_of(step, labels, displacements) for step in shown]
     return steps, total - len(steps)
 
 
@@ -167,7 +171,36 @@ def _template(rule: str, kind: str) -> str:
     return wording.over if kind == OVER else wording.lapsed
 
 
-def _step_of(series: Series, labels: Labels) -> Step:
+def _without_takeovers(all_series: Iterable[Series], displacements: Sequence[Problem]) -> Iterator[Series]:
+    """Yield the series, without the claim that a node came back when another process took its number."""
+    for series in all_series:
+        if series.kind != NEW_PROCESS:
+            yield series
+            continue
+        taken = nodes_of(each for each in displacements if series.first_ms <= each.from_ms <= series.last_ms)
+        returned = tuple(node for node in series.nodes if node not in taken)
+        if returned:
+            yield replace(series, nodes=returned)
+
+
+def _labels_then(series: Series, labels: Labels, displacements: Sequence[Problem]) -> Labels:
+    """Return the labels for a series. A number that has changed hands is named by the process that had it then."""
+    unended = [each for each in displacements if each.to_ms is None or series.at_ms < each.to_ms]
+    if not unended:
+        return labels
+    labels_then = Labels()
+    for node in series.nodes:
+        displacement = next((each for each in unended if each.node == node), None)
+        if displacement is None:
+            labels_then.set_label(node, labels[node])
+        else:
+            holder = "former" if series.at_ms <= displacement.from_ms else "rival"
+            labels_then.set_label(node, displacement.values[holder])
+    return labels_then
+
+
+def _step_of(series: Series, present_labels: Labels, displacements: Sequence[Problem]) -> Step:
+    labels = _labels_then(series, present_labels, displacements)
     clause = subjects_clause(
         _template(series.rule, series.kind),
         labels,
