@@ -36,6 +36,7 @@ class IncidentsCase(SynchronousTestCase):
                 IncidentsEndpoint(
                     some_parts(
                         admission,
+                        availability=cluster.folds.availability,
                         incidents=incidents,
                         log=cluster.log,
                         position_text=partial(position_to_text, EPOCH),
