@@ -120,12 +120,12 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
 }
 
 /** What is wrong with the file, the daemon or the connection. */
-function warningsOf(/** @type {Page} */ { time, degraded, isBlocked, isDisconnected, summary }) {
+function warningsOf(/** @type {Page} */ { time, degraded, isBlocked, isOutOfDate, summary }) {
   // These are always about the present, of which the headline may say the same.
   const isInRest = (reason) => summary.rest.toLowerCase().includes(reason.split(":")[0]);
   const isTold = (reason) => reason.startsWith(withoutStop(summary.title)) || isInRest(reason);
   const reasons = time.isLive ? degraded.filter((reason) => !isTold(reason)) : degraded.map((each) => `now: ${each}`);
-  const receivesByPolling = isBlocked && !isDisconnected;
+  const receivesByPolling = isBlocked && !isOutOfDate;
   if (!time.file) return receivesByPolling ? [...reasons, BLOCKED] : reasons;
   const warnings = [];
   if (time.file.damage.length) warnings.push("this file is damaged or incomplete");
