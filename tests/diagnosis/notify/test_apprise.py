@@ -237,6 +237,10 @@ class WebhookTests(ServiceCase):
         for scheme, query in product(WEBHOOK_SCHEMES, queries):
             self.assertEqual(self.requested_path(f"{scheme}://h.invalid/hook{query}"), "/hook", (scheme, query))
 
+    def test_a_slash_at_the_end_of_the_query_is_not_added_to_the_path(self) -> None:
+        for scheme, path in product(WEBHOOK_SCHEMES, ("/hook?token=k7/", "/hook/?token=k7/", "/?token=k7/")):
+            self.assertEqual(self.requested_path(f"{scheme}://h.invalid{path}"), path)
+
     def test_an_option_counts_only_for_the_plugin_that_has_it(self) -> None:
         self.assertEqual(self.requested_path("form://h.invalid/hook?attach-as=file"), "/hook")
         self.assertEqual(self.requested_path("json://h.invalid/hook?attach-as=file"), "/hook?attach-as=file")

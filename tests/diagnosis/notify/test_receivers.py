@@ -75,6 +75,12 @@ class ReceiverTests(SynchronousTestCase):
             (f"{mail}?to=a@example.com;b@example.com&rto=9", "has ; or & in the list after to="),
             (f"{mail}?to=a@example.com&cc=oncall", "has an invalid recipient"),
             (f"twilio://AC{'a' * 32}:{'b' * 32}@15550100001/15550100002/123", "has an invalid recipient"),
+            (f"twilio://AC{'a' * 32}:{'b' * 32}@98765/15550100002/w:15550100003", "has an invalid recipient"),
+            (f"ntfys://h.invalid/{SECRET}/!ops", "has an invalid recipient"),
+            (f"ncloud://u:{SECRET}@h.invalid/anna/@", "has an invalid recipient"),
+            (f"flock://{SECRET}/@anna/%25", "has an invalid recipient"),
+            (f"mmosts://h.invalid/{SECRET}?mode=bot&to=#ops,id1", "has an invalid recipient"),
+            (f"pingram://pingram_sk_{SECRET}/id/a@example.com?cc=b@example.com,c.example.com", "has an invalid recip"),
             (f"{mail}?to=a@example.com&TO=b@example.com", "has to= more than once"),
             (f"{mail}?to=a@example.com&bcc=b@example.com;bcc=c@example.com", "has bcc= more than once"),
             (f"mmosts://h.invalid/{SECRET}?channel=a&channel=b", "has channel= more than once"),
@@ -101,6 +107,15 @@ class ReceiverTests(SynchronousTestCase):
             f"pover://{'u' * 30}@{'t' * 30} #Anna",
         )
         self.assertEqual([each.warning for each in read_receivers(path)], [None] * 7)
+
+    def test_other_values_are_not_taken_for_invalid_recipients(self) -> None:
+        path = self.file(
+            "callmebot://@anna_k?mode=call&cc=missed",
+            "callmebot://123456?to=15550100002",
+            "pingram://pingram_sk_abc123?to=anna,a@example.com,15550100002",
+            "xml://h.invalid/?:,=a",
+        )
+        self.assertEqual([each.warning for each in read_receivers(path)], [None] * 4)
 
     def test_no_log_line_of_a_library_gets_out_at_any_level(self) -> None:
         root = logging.getLogger()

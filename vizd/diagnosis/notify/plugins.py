@@ -31,7 +31,16 @@ _MAIL_STARTTLS_PORTS = (25, 587)
 _LOGIN_AND_PORT_PARAMETERS = ("user", "password", "pass", "port")
 """Apprise reads these from the query of any URL, but a plugin does not list them among its options."""
 _ROUTING_FIELD = "vizd"
-_DROPPED_RECIPIENT = re.compile(r"Dropp(?:ed|ing) invalid (?!.*\bReply[ -]To\b)")
+_DROPPED_RECIPIENT = re.compile(
+    r"""
+      (?:Dropp|Ignor)(?:ed|ing)\ invalid\ (?!XML\b|.*\bReply[\ -]To\b)
+    | Dropped\ WhatsApp\ phone
+    | A\ specified\ ntfy\ topic
+    | Mattermost\ bot\ mode\ requires\ a\ team
+    | SOGS\ ignoring
+    """,
+    re.VERBOSE,
+)
 """Matches the log line of a plugin that leaves out a recipient of its URL."""
 
 _Parameters = Mapping[str, str]
@@ -302,7 +311,10 @@ class _Webhook(Adapter):
     attributes = (*Adapter.attributes, "template_args", "template_kwargs", "fullpath")
 
     def prepare(self, plugin: Any, url: str) -> None:
-        _, _, query = url.partition("?")
+        address, _, query = url.partition("?")
+        # Apprise adds a slash at the end of the URL to the path, even if it is the end of a token.
+        if not address.endswith("/"):
+            plugin.fullpath = plugin.fullpath.removesuffix("/")
         parameters = []
         for parameter in query.split("&"):
             # Apprise also ends a parameter at a semicolon. For a webhook, that can be a part of the value.
@@ -407,15 +419,21 @@ def drops_recipient(url: str) -> bool:
     finally:
         logger.removeHandler(log)
     is_logged = any(_DROPPED_RECIPIENT.match(record.getMessage()) for record in log.buffer)
-    is_mail = "cc" in plugin.template_args
-    return is_logged or bool(getattr(plugin, "invalid_targets", None)) or (is_mail and _skips_address(url))
+    return is_logged or bool(getattr(plugin, "invalid_targets", None)) or _skips_address(url, _address_lists(plugin))
 
 
-def _skips_address(url: str) -> bool:
+def _address_lists(plugin: Any) -> tuple[str, ...]:
+    """Return the parameters in which a plugin takes only mail addresses."""
+    if "cc" not in plugin.template_args:
+        return ()
+    takes_phone_numbers = "target_sms" in plugin.template_tokens
+    return ("cc", "bcc") if takes_phone_numbers else ("to", "cc", "bcc")
+
+
+def _skips_address(url: str, names: Sequence[str]) -> bool:
     """Return whether a list of mail addresses has other text beside a valid one. Apprise does not even log that."""
-    query = apprise.URLBase.parse_url(url, verify_host=False)["qsd"]
-    for name in ("to", "cc", "bcc"):
-        rest = query.get(name, "")
+    for name in names:
+        rest = apprise.URLBase.parse_url(url, verify_host=False)["qsd"].get(name, "")
         # Apprise would send the mail for o'neil@ to neil@.
         if re.search(r"\w'[\w.+-]*@", rest):
             return True
