@@ -41,6 +41,18 @@ class ExitFlushTests(SynchronousTestCase):
         self.assertEqual(self.run_program(code, daemon.grpc_port, flush_s=60), (1, []))
         self.assertEqual(daemon.get("/api/history")[1]["total_events"], 110)
 
+    def test_the_events_of_a_child_of_multiprocessing_are_stored(self) -> None:
+        daemon = Daemon()
+        self.addCleanup(daemon.kill)
+        code = """
+import multiprocessing
+child = multiprocessing.get_context("fork").Process(target=with_events, args=(1, 100))
+child.start()
+child.join()
+"""
+        self.assertEqual(self.run_program(code, daemon.grpc_port, flush_s=60), (0, []))
+        self.assertEqual(daemon.get("/api/history")[1]["total_events"], 100)
+
     def test_only_the_open_publishers_of_this_process_say_what_they_give_up(self) -> None:
         code = """
 publishers = [with_events(1, 1_000), with_events(2, 2, is_started=False), with_events(3, 0)]

@@ -4,8 +4,10 @@ Their threads are daemon threads, so they still run then. Python ends them after
 """
 
 import atexit
+import multiprocessing.util
 import os
 from concurrent.futures import Future, wait
+from functools import cache
 from typing import Protocol
 from weakref import WeakSet
 
@@ -29,6 +31,17 @@ _publishers: WeakSet[_Flushable] = WeakSet()
 def flush_at_exit(publisher: _Flushable) -> None:
     """Include a publisher of this process. This does not keep it alive."""
     _publishers.add(publisher)
+    _flush_at_end_of_child(os.getpid())
+
+
+@cache
+def _flush_at_end_of_child(_pid: int) -> None:
+    """Arrange the flush in a forked child of ``multiprocessing``, once for each process.
+
+    Such a child ends with ``os._exit``, which skips ``atexit``. Before that, it runs its finalizers.
+    """
+    if multiprocessing.parent_process() is not None and multiprocessing.get_start_method() != "spawn":
+        multiprocessing.util.Finalize(None, _flush_all, exitpriority=0)
 
 
 @atexit.register
