@@ -18,9 +18,9 @@ class MistakenNameTests(SynchronousTestCase):
 
     def test_a_near_name_gets_the_name_that_is_meant(self) -> None:
         for meant, names in {
-            "nodes": ("node", "Nodes", "ndoes", "node_id", "nodeIds"),
-            "from": ("since", "start", "startTime", "form", "fromMs", "FROM_MS"),
-            "to": ("until", "end_ms"),
+            "nodes": ("node", "Nodes", "ndoes", "node_id", "nodeIds", "event_node", "eventNodes"),
+            "from": ("since", "start", "startTime", "form", "fromMs", "FROM_MS", "begin", "from_ts", "startTimestamp"),
+            "to": ("until", "end_ms", "before"),
             "at": ("at_ms",),
             "step_ms": ("step", "stepms", "step-ms"),
         }.items():
@@ -44,6 +44,8 @@ class MistakenNameTests(SynchronousTestCase):
             "id",
             "client_id",
             "request_id",
+            "event_id",
+            "timestamp",
             "utm_source",
             "time",
             "",

@@ -23,8 +23,8 @@ REQUEST_NAMES = frozenset({
 
 _SELECTORS = ("types", "kinds", "nodes", "shards", "filter")
 """A name near one of these asks for fewer events, also in a request that takes none of them."""
-_SUFFIX = re.compile(r"(?:[-_.](?i:ms|ids?|time)|Ms|Ids?|Time)$")
-"""What users add to a name, as in ``at_ms``, ``node_id`` and ``startTime``."""
+_AFFIX = re.compile(r"^events?(?:[-_.]|(?=[A-Z]))|(?:[-_.](?i:ms|ids?|time|ts|timestamp)|Ms|Ids?|Time|Ts|Timestamp)$")
+"""What users add to a name, as in ``at_ms``, ``node_id``, ``startTime`` and ``event_type``."""
 _MAX_NAME_CHARS = 32
 """A longer name is near no known one."""
 
@@ -36,7 +36,7 @@ def describe_mistake(unknown_names: Collection[str], known_names: Collection[str
     for name in unknown_names:
         if len(name) > _MAX_NAME_CHARS:
             continue
-        stem = _SUFFIX.sub("", name)
+        stem = _AFFIX.sub("", name)
         meant_name = _meant_name(stem, known_names)
         if meant_name:
             return f"{name!r} is unknown here: use {meant_name}"
@@ -51,7 +51,7 @@ def _meant_name(stem: str, known_names: Collection[str]) -> str | None:
         return range_end
     if stem == "kinds" and "types" in known_names:
         return "types"
-    names_by_stem = {_SUFFIX.sub("", name): name for name in known_names}
+    names_by_stem = {_AFFIX.sub("", name): name for name in known_names}
     if near_stem := mistyped_name(stem, names_by_stem):
         return names_by_stem[near_stem]
     return mistyped_name(stem, known_names)

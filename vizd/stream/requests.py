@@ -140,7 +140,7 @@ def parse_message(
     unknown_keys = [key for key in fields if isinstance(key, str) and key not in known_keys]
     if unknown_keys:
         # A key with null is the same as none.
-        _check_keys(message_type, [key for key in unknown_keys if fields[key] is not None])
+        _check_keys(message_type, {key: fields[key] for key in unknown_keys if fields[key] is not None})
         on_unknown_keys(message_type, unknown_keys)
 
     try:
@@ -155,15 +155,21 @@ def parse_message(
     return message
 
 
-def _check_keys(message_type: str, unknown_keys: list[str]) -> None:
+def _check_keys(message_type: str, unknown_fields: dict[str, Any]) -> None:
     """Refuse a message that selects events if one of its unknown keys is meant to change the selection."""
     if message_type not in ("filter", "history"):
         return
-    mistake = describe_mistake(unknown_keys, KEYS_BY_TYPE[message_type])
+    known_keys = KEYS_BY_TYPE[message_type]
+    mistake = describe_mistake(unknown_fields, known_keys)
     if mistake:
-        has_own_filter = message_type == "history" and not {"types", "nodes", "shards"}.isdisjoint(unknown_keys)
+        has_own_filter = message_type == "history" and not {"types", "nodes", "shards"}.isdisjoint(unknown_fields)
         remark = "; to filter a history, first send a filter message" if has_own_filter else ""
         raise InvalidMessage("invalid", f"{message_type}: {mistake}{remark}")
+    # The daemon's own batches have their content in ``data``, and other protocols in ``payload``.
+    for name in ("data", "payload"):
+        content = unknown_fields.get(name)
+        if isinstance(content, dict) and any(key in content for key in known_keys):
+            raise InvalidMessage("invalid", f"{message_type}: {name!r} is unknown here: put its fields beside type")
 
 
 def _decode(payload: bytes, is_binary: bool) -> Any:

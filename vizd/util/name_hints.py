@@ -10,7 +10,10 @@ _MIN_SIMILARITY = 0.65
 """By this measure of ``difflib``, ``token`` is near ``token-file``, and ``format`` is not near ``from``."""
 _START = ("from", "from_ms")
 _END = ("to", "to_ms")
-_MEANINGS = {"since": _START, "start": _START, "from": _START, "until": _END, "end": _END, "to": _END}
+_MEANINGS = {
+    **dict.fromkeys(("from", "since", "start", "begin"), _START),
+    **dict.fromkeys(("to", "until", "end", "before"), _END),
+}
 """The usual words for the ends of a time range, and our names for these."""
 _MIN_LETTERS = 4
 """One letter makes another word of a shorter name: ``ts`` is no typing error of ``to``."""
