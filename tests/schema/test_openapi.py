@@ -46,6 +46,10 @@ class OpenApiTests(SynchronousTestCase):
         formats = {each["schema"].get("format") for each in parameters if each["schema"]["type"] == "number"}
         self.assertEqual(formats, {"double"})
 
+    def test_the_change_of_the_cluster_is_described_as_64_bits_wide(self) -> None:
+        change = self.described.at("#/components/schemas/Cluster")["properties"]["change"]
+        self.assertEqual(change["maximum"], 2**64 - 1)
+
     def test_all_references_can_be_resolved(self) -> None:
         for reference in references(self.described.document):
             self.described.at(reference)

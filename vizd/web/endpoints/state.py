@@ -18,7 +18,18 @@ from vizd.eventlog.window import Position
 from vizd.events.selection import IdSelection
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import BOOLEAN, COUNT, POSITION, U32, array, object_with, ref, timestamp, with_description
+from vizd.schema.schema import (
+    BOOLEAN,
+    COUNT,
+    POSITION,
+    U32,
+    array,
+    integer,
+    object_with,
+    ref,
+    timestamp,
+    with_description,
+)
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
@@ -77,7 +88,7 @@ class ClusterEndpoint(SlicedEndpoint):
         schemas={
             "Cluster": object_with(
                 {
-                    "change": with_description(COUNT, "identifies the newest change, for `after`"),
+                    "change": with_description(integer(), "identifies the newest change, for `after`"),
                     "statuses": with_description(
                         array({"oneOf": [ref("NodeStatus"), ref("ShardStatus")]}),
                         "in order: a later item replaces earlier items of the same node or shard",
