@@ -116,6 +116,36 @@ class EndTests(DowntimeTests):
         self.assertEqual(cluster.one().rest, "3 shards took no writes for up to 1 min 23 s.")
 
 
+class UnconfirmedTests(DowntimeTests):
+    """Two nodes disconnect 6 s before the stop. Swim has not confirmed their deaths, so the stop ends the verdict."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster.close(2, 3)
+        self.cluster.wait(1)
+        self.cluster.report("Suspect", [2, 3], by=[1])
+        self.cluster.wait(4.8)
+        self.stop_daemon()
+        self.cluster.resume(1)
+
+    def test_an_outage_that_outlasts_the_downtime_includes_it(self) -> None:
+        cluster = self.cluster
+        cluster.report("Confirm", [2, 3], by=[1])
+        cluster.wait(15)
+        cluster.start(2, 3)
+        cluster.report("Alive", [1, 2, 3], by=[1, 2, 3])
+        cluster.apply(40, 1, 2, 3)
+        self.assertEqual(cluster.one().rest, "3 shards took no writes for up to 1 min 21 s.")
+
+    def test_an_outage_that_ends_in_the_downtime_counts_until_then(self) -> None:
+        cluster = self.cluster
+        cluster.start(2, 3)
+        cluster.report("Alive", [1, 2, 3], by=[1, 2, 3], age_ms=self.age_ms(19), **IN_TIME)
+        self.deliver_writes(1, range(20, DOWNTIME_S))
+        cluster.apply(40, 1, 2, 3)
+        self.assertApproximates(cluster.one().impact.no_writes_ms, 26_000, 100)
+
+
 class StartTests(DowntimeTests):
     def lose_majority(self, at_s: int) -> list[str]:
         """Deliver that nodes 2 and 3 died at this time after the stop. Return the summary after each later window."""

@@ -15,6 +15,7 @@ from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.phrases import duration_text, inflected, shard_count
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
+from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of", "impact_sentences"]
 
@@ -38,13 +39,21 @@ def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     # A problem can outlast its verdict. Its time counts only while the two agree.
     for problem, status in current:
         is_about_stop = problem.traits.writes_reason is not None
-        if is_about_stop and status.writes == "no":
+        # When the daemon stops, it ends the streams that a verdict rests on. That is no end of the outage.
+        is_still_stopped = record.stopped_ms is not None and _is_unknown_by_interruption(status, statuses)
+        if is_about_stop and (status.writes == "no" or is_still_stopped):
             stopped_since_ms.append(problem.current_from_ms)
         elif not is_about_stop and status.at_risk:
             at_risk_since_ms.append(problem.current_from_ms)
     record.time_stopped = record.time_stopped.follow(stopped_since_ms, now_ms)
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in current], now_ms)
+
+
+def _is_unknown_by_interruption(status: ShardStatus, statuses: Statuses) -> bool:
+    """Return whether a shard has no verdict about its writes while the daemon has ended the stream of a replica."""
+    streams = (statuses.nodes[node].stream for node in status.replicas if node in statuses.nodes)
+    return status.writes == "unknown" and INTERRUPTED in streams
 
 
 def _add_earlier_spells(record: Record, problem: Problem) -> None:
