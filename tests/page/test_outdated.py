@@ -145,9 +145,11 @@ class NewLogTests(ThreeNodesCase):
     def test_a_page_that_polls_forgets_the_old_nodes_and_shows_the_new_ones(self) -> None:
         page, proxy = self.open_with_incident(refused="/ws/events")
         page.wait_for("it polls", lambda: "New data arrives" in page.part("second"))
-        self.restart_with_an_empty_log(proxy)
-        # The new log has more changes than the old one had.
-        self.tell(self.connect(7, "node-7"), alive(7), *(elected(shard, 7) for shard in range(24)))
+        # The page sees no outage, and the new log has more changes than the old one had.
+        self.daemon = self.start_daemon()
+        self.tell(self.connect(7, "node-7"), alive(7), *(elected(shard, 7) for shard in range(96)))
+        self.daemon.wait_until(lambda: len(self.daemon.get("/api/cluster")[1]["statuses"]) > 96)
+        proxy.hold()
         proxy.release(self.daemon.http_port)
         page.wait_for("the new leader is shown", lambda: page.leads("7", shard=1) and page.mode == "live")
         self.assertEqual([row.get_attribute("data-node") for row in page.find("#rows .row")], ["7"])

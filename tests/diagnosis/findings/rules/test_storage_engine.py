@@ -29,7 +29,7 @@ class StallAndWritesTests(ScriptedTests):
         return "stall-without-compaction" in self.cluster.rules()
 
     def test_writes_that_go_on_end_a_short_stall(self) -> None:
-        self.stall(0.5)
+        self.stall(1)
         self.cluster.apply(10, 1)
         self.assertFalse(self.has_finding())
 
