@@ -1,13 +1,20 @@
 """What ``incidents --follow`` and ``findings --follow`` print after a lost connection."""
 
+import io
 import json
+from contextlib import redirect_stdout
 from typing import Any
+
+from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.incident_maps import incident
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.vizctl import RunningCommand, VizctlCase
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
+from vizd.cli.commands.incidents import _as_problem, _FollowedIncidents
+from vizd.cli.output import Output
+from vizd.client.api import Api
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, SwimEvt, VizEvent
 
 
@@ -120,3 +127,27 @@ class ReconnectTests(VizctlCase):
     def test_a_failed_request_causes_a_warning(self) -> None:
         self.assertEqual(self.follow([OPEN], [], listed=[], incidents=[{}, 503]), [OPEN])
         self.assertRegex(self.messages, "warning: incidents may have ended .*status 503")
+
+
+class LimitTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.patch(_FollowedIncidents, "MAX_KEPT", 3)
+        output = Output(is_json=False)
+        output.clock.set(LATER_MS)
+        self.followed = _FollowedIncidents(output, Api("http://127.0.0.1:9090"))
+
+    def printed_for(self, fields: Any) -> str:
+        with redirect_stdout(io.StringIO()) as printed:
+            self.followed.receive(_as_problem(fields))
+        return printed.getvalue()
+
+    def test_beyond_the_limit_the_oldest_open_problem_is_printed_anew(self) -> None:
+        for number in range(4):
+            self.printed_for(incident(id=str(number)))
+        self.assertEqual(self.printed_for(incident(id="1")), "")
+        self.assertNotEqual(self.printed_for(incident(id="0")), "")
+
+    def test_only_the_newest_ends_are_kept(self) -> None:
+        for number in range(5):
+            self.printed_for(ended(START_MS + number, id=str(number)))
+        self.assertEqual(list(self.followed._printed_ends_ms), ["2", "3", "4"])
