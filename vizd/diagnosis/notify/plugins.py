@@ -432,8 +432,11 @@ def _address_lists(plugin: Any) -> tuple[str, ...]:
 
 def _skips_address(url: str, names: Sequence[str]) -> bool:
     """Return whether a list of mail addresses has other text beside a valid one. Apprise does not even log that."""
+    if not names:
+        return False
+    query = apprise.URLBase.parse_url(url, verify_host=False)["qsd"]
     for name in names:
-        rest = apprise.URLBase.parse_url(url, verify_host=False)["qsd"].get(name, "")
+        rest = query.get(name, "")
         # Apprise would send the mail for o'neil@ to neil@.
         if re.search(r"\w'[\w.+-]*@", rest):
             return True
