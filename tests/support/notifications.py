@@ -58,6 +58,7 @@ class FakeReceiver:
     fixed_alert: str | None = None
     takes_notes: bool = False
     identity: str | None = None
+    severity: str | None = None
 
     def alert_key_v1(self, title: str) -> str | None:
         return f"key of {title}" if self.is_pager else None

@@ -22,7 +22,7 @@ from vizd.diagnosis.notify.receivers_file import read_receivers
 
 UUID = "ab12cd34-ab12-4c5d-8e9f-0123456789ab"
 LINK = "https://viz.example.com/?incident=node-dead.node-2.113"
-OPENING = Message("CRITICAL: db-2 died.", f"Start db-2.\n\n{LINK}", "failure", "key-1")
+OPENING = Message("CRITICAL: db-2 died.", "Start db-2.", "failure", "key-1", link=LINK)
 CLOSING = Message("ENDED: db-2 died.", "1 other incident is still open.", "info", "key-1", closes_alert=True)
 BY_KEY = {
     "pagerduty://key@api": ("dedup_key", "event_action", "resolve"),
@@ -279,7 +279,7 @@ class ChatTests(ServiceCase):
     def test_a_message_is_shortened_to_the_limit_of_its_service(self) -> None:
         url = f"twilio://AC{'a' * 32}:{'b' * 32}@15550100001/15550100002"
         for query, link, end in ("", LINK, f"…\n\n{LINK}"), ("", LINK * 2, "…"), ("?overflow=upstream", LINK, LINK):
-            self.receiver(url + query).send(OPENING._replace(body=f"{'word ' * 150}\n\n{link}"))
+            self.receiver(url + query).send(OPENING._replace(text="word " * 150, link=link))
             [text] = parse_qs(self.requests[-1].body)["Body"]
             self.assertTrue(text.startswith(OPENING.title) and text.endswith(end), text)
             self.assertEqual(len(text) <= 160, not query)
@@ -289,11 +289,12 @@ class ChatTests(ServiceCase):
         id_line = "\n\nIncident: node-dead.node-2.113"
         for title, link, end in (
             ("Title", "", id_line),
-            ("Title", f"\n\n{LINK}", LINK),
-            ("Title " * 12, f"\n\n{LINK}", id_line),
-            ("Title " * 30, f"\n\n{LINK}", id_line),
+            ("Title", LINK, LINK),
+            ("Title " * 12, LINK, id_line),
+            ("Title " * 30, LINK, id_line),
         ):
-            receiver.send(OPENING._replace(title=title.strip(), body="word " * 150 + id_line + link))
+            incident_id = id_line.split()[-1]
+            receiver.send(OPENING._replace(title=title.strip(), text="word " * 150, incident_id=incident_id, link=link))
             [text] = parse_qs(self.requests[-1].body)["Body"]
             self.assertTrue(text.startswith("Title") and text.endswith(end) and len(text) <= 160, text)
 

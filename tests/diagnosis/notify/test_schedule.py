@@ -500,7 +500,7 @@ class PagerTests(ScheduleCase):
     def test_the_key_of_the_url_stays_open_while_the_other_schedule_has_an_incident(self) -> None:
         self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True, "mine")], b"", [], self.now_s)
         self.tick(opened("x"))
-        self.situation = Situation(open_elsewhere=1)
+        self.situation = Situation(open_elsewhere=["critical"])
         self.assertEqual(self.closed(ended("x")), [])
         self.situation = Situation()
         self.assertEqual(self.closed(), ["mine"])

@@ -188,7 +188,7 @@ class OverdueDeliveryTests(SynchronousTestCase):
         self.assertEqual([self.mails_after(PAGE), self.mails_after(PAGE)], [1, 2])
 
     def test_another_message_is_sent(self) -> None:
-        self.assertEqual(self.mails_after(PAGE._replace(body="Worse")), 2)
+        self.assertEqual(self.mails_after(PAGE._replace(text="Worse")), 2)
 
     def test_an_equal_message_is_sent_an_hour_later(self) -> None:
         self.clock.advance(3_600)

@@ -20,8 +20,7 @@ from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
-from vizd.diagnosis.notify.schedule import Schedule
-from vizd.diagnosis.notify.state import Addressee
+from vizd.diagnosis.notify.schedules import Schedules, Subscriber
 from vizd.diagnosis.notify.stores import Store, StoreUnavailable
 
 __all__ = ["Clocks", "Dispatcher", "Source", "Transport"]
@@ -38,8 +37,8 @@ _HAND_OVER_S = 2
 _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
 
-R = TypeVar("R", bound=Addressee)
-R_contra = TypeVar("R_contra", bound=Addressee, contravariant=True)
+R = TypeVar("R", bound=Subscriber)
+R_contra = TypeVar("R_contra", bound=Subscriber, contravariant=True)
 
 
 class Source(Protocol):
@@ -92,7 +91,7 @@ class _Term:
     """
 
     number: int
-    schedule: Schedule
+    schedules: Schedules
     offset_s: float
     caught_up_at_s: float | None
     failures: Counter[str] = field(default_factory=Counter)
@@ -114,7 +113,7 @@ class Dispatcher(Generic[R]):
         receivers: Sequence[R],
         transport: Transport[R],
         clocks: Clocks,
-        on_start: Callable[[Schedule], object],
+        on_start: Callable[[Schedules], object],
     ) -> None:
         """:param on_start: called with the loaded schedule when this daemon becomes the sender."""
         self.is_failing = False
@@ -138,7 +137,7 @@ class Dispatcher(Generic[R]):
     def observe(self, incident: Incident) -> None:
         """Process a new version of an incident."""
         if self._term is not None:
-            self._term.schedule.observe(incident)
+            self._term.schedules.observe(incident)
 
     async def tick(self) -> None:
         """Start to send what is due. An error is logged, so that the next tick can try again."""
@@ -165,7 +164,7 @@ class Dispatcher(Generic[R]):
             return
         version = self._source.poll()
         if version is not None:
-            self._term.schedule.observe(version)
+            self._term.schedules.observe(version)
 
     def _send_due(self) -> None:
         term = self._term
@@ -173,17 +172,18 @@ class Dispatcher(Generic[R]):
             return
         situation = self._source.situation()
         self._finish_catch_up(term, situation)
-        term.schedule.advance(self._clocks.monotonic() + term.offset_s, situation)
+        term.schedules.advance(self._clocks.monotonic() + term.offset_s, situation)
         for receiver in self._receivers:
             self._serve(term, receiver)
         self._start_saving()
 
     def _serve(self, term: _Term, receiver: R) -> None:
         """Report the incidents that were given up for a receiver, and start to send what is due for it."""
-        dropped_count = term.schedule.dropped.pop(receiver.key, 0)
+        schedule = term.schedules.of(receiver.key)
+        dropped_count = schedule.dropped.pop(receiver.key, 0)
         if dropped_count:
             self._transport.report_dropped(receiver, dropped_count)
-        message = term.schedule.take(receiver.key)
+        message = schedule.take(receiver.key)
         if message is not None:
             self._deliveries[receiver.key] = _start(self._deliver(term, receiver, message))
 
@@ -194,33 +194,33 @@ class Dispatcher(Generic[R]):
             return
         # The other daemon would repeat a message whose result is not stored yet.
         is_sending = any(not delivery.called for delivery in self._deliveries.values())
-        is_stored = not term.schedule.has_changed and not self._save_lock.locked
+        is_stored = not term.schedules.has_changed and not self._save_lock.locked
         if is_stored and not is_sending:
             await self._release()
 
     async def _acquire(self) -> None:
         """Become or remain the sender if possible. Load the schedule if another daemon may have changed it."""
-        is_failing = self._term is not None and self._term.schedule.is_failing
+        is_failing = self._term is not None and self._term.schedules.is_failing
         sender = await self._store.acquire(is_failing=is_failing)
         self.is_failing = sender.is_failing
         if self._term is not None and self._term.number != sender.term:
             self._term = None
         if self._term is None and sender.term is not None:
-            schedule = await self._load()
+            schedules = await self._load()
             now_s = self._clocks.monotonic()
             self._term = _Term(
                 number=sender.term,
-                schedule=schedule,
-                offset_s=schedule.now_s - now_s,
+                schedules=schedules,
+                offset_s=schedules.now_s - now_s,
                 caught_up_at_s=now_s + _CATCH_UP_S,
             )
-            self.is_failing = schedule.is_failing
-            self._on_start(schedule)
+            self.is_failing = schedules.is_failing
+            self._on_start(schedules)
 
-    async def _load(self) -> Schedule:
-        def create(stored: bytes) -> Schedule:
+    async def _load(self) -> Schedules:
+        def create(stored: bytes) -> Schedules:
             now_s = self._clocks.wall_ms() / 1_000
-            return Schedule(self._settings, self._receivers, stored, self._source.incidents(), now_s)
+            return Schedules(self._settings, self._receivers, stored, self._source.incidents, now_s)
 
         try:
             return create(await self._store.load())
@@ -237,7 +237,7 @@ class Dispatcher(Generic[R]):
             # While the log stores nothing, this daemon may be unable to read it, too. So the wait starts again.
             term.caught_up_at_s = self._clocks.monotonic() + _CATCH_UP_S
         elif self._clocks.monotonic() >= term.caught_up_at_s:
-            term.schedule.finish_catch_up(list(self._source.incidents()))
+            term.schedules.finish_catch_up(list(self._source.incidents()))
             term.caught_up_at_s = None
 
     async def _deliver(self, term: _Term, receiver: R, message: Message) -> None:
@@ -250,7 +250,7 @@ class Dispatcher(Generic[R]):
             # The schedule needs a result. Until it has one, the receiver gets no further message.
             _logger.failure("a notification has failed")
             attempt = Attempt("an unexpected error")
-        schedule = term.schedule
+        schedule = term.schedules.of(receiver.key)
         # If only a piece of a split message has arrived, each further attempt would repeat that piece.
         is_sent = attempt.has_arrived and not attempt.accepted
         schedule.finish(receiver.key, is_sent=is_sent, retry_after_s=attempt.retry_after_s, accepted=attempt.accepted)
@@ -285,15 +285,15 @@ class Dispatcher(Generic[R]):
 
     async def _save(self) -> None:
         async with self._save_lock:
-            if self._term is None or not self._term.schedule.has_changed:
+            if self._term is None or not self._term.schedules.has_changed:
                 return
-            schedule = self._term.schedule
+            schedules = self._term.schedules
             try:
-                await self._store.save(schedule.encode())
+                await self._store.save(schedules.encode())
                 self._last_warning = ""
             except (OSError, StoreUnavailable) as error:
                 # ``encode`` has cleared the flag. Set it again, so that the next save is not skipped.
-                schedule.has_changed = True
+                schedules.has_changed = True
                 self._warn_once(f"the sent notifications can't be recorded, so some may be repeated: {error}")
 
     def _warn_once(self, text: str) -> None:

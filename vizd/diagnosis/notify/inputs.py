@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from vizd.diagnosis.notify.basis import Basis
+from vizd.diagnosis.notify.stake import level_of
 
 __all__ = ["Settings", "Situation"]
 
@@ -12,12 +13,13 @@ __all__ = ["Settings", "Situation"]
 class Settings:
     """The options of the daemon that notifications depend on.
 
-    :ivar severity: an incident is sent when it reaches this one.
+    :ivar severity: an incident is sent when it reaches this one, unless a receiver has its own.
     :ivar repeat_s: the time until a reminder about a critical incident; 0 for none.
     :ivar cluster_name: starts the title of each message.
     :ivar public_url: the address of the page, for a link to the incident.
     :ivar names_ids: messages name the id of their incident, because ``vizctl`` knows it.
     :ivar basis: that of the incidents; ``None`` if they are not those of a log that was read in full.
+    :ivar is_severity_fixed: ``severity`` also holds for the receivers that have their own.
     """
 
     severity: str = "critical"
@@ -26,6 +28,7 @@ class Settings:
     public_url: str | None = None
     names_ids: bool = True
     basis: Basis | None = None
+    is_severity_fixed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,8 +45,8 @@ class Situation:
     :ivar silenced_nodes: the nodes that operators have silenced.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
     :ivar is_in_doubt: there is no evidence that all is well, so the end of an incident is not sent as a ``success``.
-    :ivar open_elsewhere: the number of open incidents in the daemon's other schedule. It has one for the incidents of
-        the log, and one for a log that stores nothing.
+    :ivar open_elsewhere: the severity of each open incident of the daemon's other dispatcher. It has one for the
+        incidents of the log, and one for a log that stores nothing.
     """
 
     count_unrecovered: Callable[[Collection[int]], int] = lambda shards: 0
@@ -56,7 +59,11 @@ class Situation:
     silenced_nodes: frozenset[int] = frozenset()
     caveat: str = ""
     is_in_doubt: bool = False
-    open_elsewhere: int = 0
+    open_elsewhere: Collection[str] = ()
+
+    def count_open_elsewhere(self, least_severity: str) -> int:
+        """Return how many incidents of ``open_elsewhere`` have this severity or a higher one."""
+        return sum(level_of(severity) >= level_of(least_severity) for severity in self.open_elsewhere)
 
     def are_all_silenced(self, nodes: Collection[int]) -> bool:
         """Return whether the silences for nodes cover an incident with these nodes. They cover none without nodes."""

@@ -34,8 +34,6 @@ _MARKUP = re.compile(
 )
 _EMOJI = re.compile(r":(?!\d\d:)(?=[\w+-]+:)")
 """Matches the first colon of ``:name:``, but not that of a time such as 14:31:58."""
-_FOOTER = re.compile(r"(?P<id>\n\nIncident: \S+)?(?P<link>\n\nhttps?://\S+)?\Z")
-"""Matches the last paragraphs of a body: the id of its incident, and the link. Both can be missing."""
 _LOSS_ALERT_STAYS = "The pager's alert about lost writes stays open. Check the data, and resolve it yourself."
 _ZERO_WIDTH_SPACE = "\u200b"
 
@@ -58,22 +56,32 @@ class News(IntEnum):
 class Message(NamedTuple):
     """Plain text for a receiver.
 
+    :ivar text: the body without the id and the link.
     :ivar kind: the type of notification in Apprise. ``success`` means that all is well again.
     :ivar alert: the key of the alert that it belongs to in a pager.
     :ivar closes_alert: a pager resolves that alert.
     :ivar is_update: it only adds to that alert, and should not page anyone.
     :ivar routing: the facts for a program, from ``routing_of``.
     :ivar audience: the recipients of the receiver's URL that it is for.
+    :ivar incident_id: of the incident that it describes; ``None`` if the body names none.
+    :ivar link: to that incident; or ``None``.
     """
 
     title: str
-    body: str
+    text: str
     kind: _Kind
     alert: str = ""
     closes_alert: bool = False
     is_update: bool = False
     routing: Mapping[str, Any] | None = None
     audience: Audience = EVERYONE
+    incident_id: str | None = None
+    link: str | None = None
+
+    @property
+    def body(self) -> str:
+        """All that follows the title."""
+        return self.text + _footer(self.incident_id, self.link)
 
 
 def compose(
@@ -112,9 +120,9 @@ def compose(
     change = _change(first, first_news, is_loss_disproved)
     lines = [line for line in (caveat, change, about_alert, *first.lines, *first.advice) if line]
     lines += _lines_about_others(others, news, still_open, names_ids)
-    footer = f"\n\nIncident: {first.incident_id}" if names_ids else ""
-    if public_url:
-        footer += f"\n\n{link_of(first, public_url)}"
+    incident_id = first.incident_id if names_ids else None
+    link = link_of(first, public_url)
+    footer = _footer(incident_id, link)
     # Only the text is shortened, so that the id and the link work.
     text = _shortened(_plain("\n".join(lines)), MAX_MESSAGE_CHARACTERS - len(title) - len(footer))
 
@@ -127,12 +135,14 @@ def compose(
         kind = _KINDS_BY_LEVEL.get(first.level, "info")
     return Message(
         title=title,
-        body=text + footer,
+        text=text,
         kind=kind,
         alert=first.alert_key(cluster_name),
         closes_alert=first.level == ENDED and not first.is_lost,
         is_update=first_news in (News.BETTER, News.END),
         routing=routing_of(due, cluster_name, public_url),
+        incident_id=incident_id,
+        link=link,
     )
 
 
@@ -153,25 +163,31 @@ def shortened(message: Message, room: int, *, counts_title: bool) -> Message:
     :param counts_title: the title needs a part of the room.
     """
     title = message.title
-    body = message.body
     limit = room - len(title) if counts_title else room
-    if len(body) <= limit:
+    if len(message.body) <= limit:
         return message
-    found = _FOOTER.search(body)
-    assert found is not None  # noqa: S101 -- it matches an empty text
-    id_line, link = found.groups(default="")
-    if 2 * len(id_line + link) <= limit:
-        footer = id_line + link
-    elif link and 2 * len(link) <= limit:
-        # The link contains the id.
-        footer = link
-    else:
-        footer = id_line if 2 * len(id_line) <= room else ""
+    incident_id, link = message.incident_id, message.link
+    if 2 * len(_footer(incident_id, link)) > limit:
+        if link and 2 * len(_footer(None, link)) <= limit:
+            # The link contains the id.
+            incident_id = None
+        else:
+            link = None
+            if 2 * len(_footer(incident_id, None)) > room:
+                incident_id = None
+    footer = _footer(incident_id, link)
     if counts_title and footer and limit <= len(footer):
         limit = len(footer) + 1
         title = _shortened(title, room - limit)
-    text = _shortened(body[: found.start()], max(1, limit - len(footer)))
-    return message._replace(title=title, body=text + footer)
+    text = _shortened(message.text, max(1, limit - len(footer)))
+    return message._replace(title=title, text=text, incident_id=incident_id, link=link)
+
+
+def _footer(incident_id: str | None, link: str | None) -> str:
+    """Return the last paragraphs of a body."""
+    id_paragraph = f"\n\nIncident: {incident_id}" if incident_id else ""
+    link_paragraph = f"\n\n{link}" if link else ""
+    return id_paragraph + link_paragraph
 
 
 def _default_news(notice: Notice) -> News:

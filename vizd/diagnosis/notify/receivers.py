@@ -38,10 +38,11 @@ daemon whose packets are dropped would always be sending to one of its receivers
 
 
 class Receiver:
-    """One URL. It is an ``Addressee`` of the schedule.
+    """One URL. It is a ``Subscriber`` of the schedules.
 
     :ivar key: identifies it across restarts.
     :ivar identity: of a pager, a digest that stays the same if only options in its URL change; otherwise ``None``.
+    :ivar severity: the lowest that it gets; ``None``: that of ``--notify-severity``.
     :ivar line: its line in the file.
     :ivar place: the same for messages and metrics, such as ``2`` or ``2 of file 1``.
     :ivar is_pager: it keeps an alert open until a request with the same key closes it.
@@ -71,6 +72,7 @@ class Receiver:
                 " jsons://HOST/PATH for a webhook"
             )
         self.key = _digest(url)
+        self.severity: str | None = None
         self.line = line
         self.place = f"{line} of file {file_number}" if file_number else str(line)
         self.service = str(plugin.service_name)

@@ -39,6 +39,7 @@ class Schedule:
     receiver; report the result of a message with ``finish``.
 
     :ivar has_changed: there is something new to store since the last call of ``encode``.
+    :ivar has_pager: a receiver keeps an alert about lost data open. Set it if one of another schedule does.
     :ivar dropped: the number of incidents whose end a receiver will never learn, by its key.
     :ivar now_s: the time of the last call of ``advance``. It starts no earlier than the time of the stored state.
     """
@@ -59,7 +60,6 @@ class Schedule:
         state = State()
         if stored:
             state = decode_state(stored, receivers, settings.cluster_name, now_s)
-        adapt_to_receivers(state, receivers)
         # The answer to a message that was on its way will not arrive here.
         for notice in state.notices.values():
             for knowledge in notice.knowledge.values():
@@ -78,11 +78,9 @@ class Schedule:
         """The newest version of each open incident that has a notice."""
         self._troubled: dict[str, set[int]] = {}
         """The shards of the outage of each such incident. It lists a shard at risk only when that has a finding."""
-        self._has_pager = any(receiver.is_pager and not receiver.fixed_alert for receiver in receivers)
-        self._groups = {
-            receiver.key: RecipientGroups(receiver, state, partial(self._create_outbox, receiver), self._note_change)
-            for receiver in receivers
-        }
+        self.has_pager = False
+        self._groups: dict[str, RecipientGroups] = {}
+        self.set_receivers(receivers, incidents=())
         for incident in incidents:
             if not stored and not incident.open:
                 state.ended[incident.id] = None
@@ -91,6 +89,22 @@ class Schedule:
         for notice in state.notices.values():
             if notice.held_s is not None:
                 self._release(notice)
+
+    def set_receivers(self, receivers: Sequence[Addressee], incidents: Iterable[Incident]) -> None:
+        """Continue with these receivers. Nothing changes for one that stays, even while it is sent a message.
+
+        :param incidents: the newest version of each, for the notices that have come along with a receiver.
+        """
+        adapt_to_receivers(self._state, receivers)
+        self.has_pager = any(receiver.is_pager and not receiver.fixed_alert for receiver in receivers)
+        self._groups = {each.key: self._groups.get(each.key) or self._create_groups(each) for each in receivers}
+        for incident in incidents:
+            if incident.open and incident.id in self._state.notices and incident.id not in self._versions:
+                self.observe(incident)
+        self._note_change()
+
+    def _create_groups(self, receiver: Addressee) -> RecipientGroups:
+        return RecipientGroups(receiver, self._state, partial(self._create_outbox, receiver), self._note_change)
 
     def _create_outbox(self, receiver: Addressee, key: str) -> Outbox:
         return Outbox(
@@ -101,7 +115,7 @@ class Schedule:
             settings=self._settings,
             is_outage_counted=self._is_outage_counted,
             on_change=self._note_change,
-            has_pager=self._has_pager,
+            has_pager=lambda: self.has_pager,
         )
 
     @property
@@ -114,8 +128,12 @@ class Schedule:
     def encode(self) -> bytes:
         """Return what a restart needs, and reset ``has_changed``."""
         self.has_changed = False
+        return msgspec.json.encode(self.snapshot())
+
+    def snapshot(self) -> State:
+        """Return what a restart needs. It is no copy: after a change of it, call ``set_receivers``."""
         self._state.now_s = self.now_s
-        return msgspec.json.encode(self._state)
+        return self._state
 
     @property
     def open_ids(self) -> list[str]:
@@ -261,6 +279,10 @@ class Schedule:
                 self.observe(incident)
         self._withdraw_outdated()
         self.end_lost({incident.id for incident in incidents})
+
+    def skip_catch_up(self) -> None:
+        """Let the log decide at once. The state is not that of an earlier sender, so nothing has to be corrected."""
+        self._has_caught_up = True
 
     def _withdraw_outdated(self) -> None:
         """End the notices about incidents that the present rules do not find, although the log has their windows."""

@@ -62,7 +62,7 @@ class Notifier(Service):
         """:param stale_store: for the messages about the staleness. It must not depend on the log."""
         transport = ThreadTransport(receivers, reactor)
         alarm = StaleAlarm(socket.gethostname())
-        stale_source = StalenessSource(folds, staleness, alarm, severity=settings.severity, wall_ms=wall_ms)
+        stale_source = StalenessSource(folds, staleness, alarm, wall_ms=wall_ms)
         self.counts = transport.counts
         self._clocks = Clocks(reactor, monotonic, wall_ms)
         log_dispatcher = Dispatcher(
@@ -88,7 +88,7 @@ class Notifier(Service):
         certificate_alarm = CertificateAlarm(socket.gethostname())
         certificate_dispatcher = Dispatcher(
             # The warning is always sent, because the critical message comes too late to prevent anything.
-            settings=replace(local_settings, severity="warning"),
+            settings=replace(local_settings, severity="warning", is_severity_fixed=True),
             source=CertificateSource(folds, staleness, certificate_alarm, expiries=expiries, wall_ms=wall_ms),
             store=certificate_store,
             # These receivers use one alert for all incidents. If this warning kept it open, an outage would not page.

@@ -11,8 +11,7 @@ from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.notify.certificate_alarm import CertificateAlarm
 from vizd.diagnosis.notify.inputs import Situation
-from vizd.diagnosis.notify.schedule import Schedule
-from vizd.diagnosis.notify.stake import level_of
+from vizd.diagnosis.notify.schedules import Schedules
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.staleness import Staleness
@@ -71,7 +70,7 @@ class LogSource:
             caveat=caveat,
             # The next outage can begin some seconds before its incident does.
             is_in_doubt=bool(cluster.statuses.stopped_count or cluster.statuses.shards_at_risk),
-            open_elsewhere=len(self._alarm.incidents),
+            open_elsewhere=[incident.severity for incident in self._alarm.incidents],
         )
 
 
@@ -84,14 +83,11 @@ class StalenessSource:
         staleness: Callable[[], Staleness | None],
         alarm: StaleAlarm,
         *,
-        severity: str,
         wall_ms: Callable[[], int],
     ) -> None:
-        """:param severity: an incident of the log is sent when it reaches this one."""
         self._folds = folds
         self._staleness = staleness
         self._alarm = alarm
-        self._least_level = level_of(severity)
         self._wall_ms = wall_ms
 
     def incidents(self) -> Iterable[Incident]:
@@ -106,12 +102,11 @@ class StalenessSource:
         # The daemon can store events again while the cluster is still down, or its nodes are not connected.
         shard_count = summary.shards["total"]
         is_all_well = summary.severity is None and shard_count > 0 and summary.shards["with_writes"] == shard_count
-        open_count = sum(level_of(incident.severity) >= self._least_level for incident in incidents.newest_open())
         silences = _current_silences(self._folds, self._staleness())
         return Situation(
             is_silenced=any(not silence.nodes for silence in silences),
             is_in_doubt=not is_all_well,
-            open_elsewhere=open_count,
+            open_elsewhere=[incident.severity for incident in incidents.newest_open()],
         )
 
 
@@ -145,11 +140,11 @@ class CertificateSource:
         return Situation(is_silenced=any(not silence.nodes for silence in silences), is_in_doubt=True)
 
 
-def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedule: Schedule) -> None:
+def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedules: Schedules) -> None:
     """Continue an alarm that was open when the last daemon stopped, so that its end is sent."""
     # A daemon that never had this alarm needs no file.
-    schedule.has_changed = bool(schedule.open_ids)
-    for incident_id in schedule.open_ids:
+    schedules.has_changed = bool(schedules.open_ids)
+    for incident_id in schedules.open_ids:
         alarm.resume(incident_id)
 
 

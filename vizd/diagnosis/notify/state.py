@@ -1,24 +1,27 @@
 """What the notifier stores in ``notifications.json`` or in Redis, so that a restart repeats and loses no message."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
 import msgspec
 
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.pace import Pace
-from vizd.diagnosis.notify.stake import ENDED
+from vizd.diagnosis.notify.stake import ENDED, NOTHING, level_of
 from vizd.diagnosis.notify.state_v1 import OldReceiver, OldState
 
 __all__ = [
     "Addressee",
     "State",
     "adapt_to_receivers",
+    "adopt_alerts",
     "decode_state",
+    "encode_states",
     "group_key",
     "is_joinable",
     "join_states",
     "receiver_key_of",
+    "split_by_severity",
 ]
 
 _FORMAT = 2
@@ -43,7 +46,7 @@ class Addressee(OldReceiver, Protocol):
 
 
 class State(msgspec.Struct):
-    """All that a restart needs.
+    """All that a restart needs for the receivers of one severity.
 
     :ivar notices: by the id of their incident.
     :ivar ended: the ids of the incidents whose end has been processed, the oldest first. It is a set with an order,
@@ -52,6 +55,8 @@ class State(msgspec.Struct):
     :ivar now_s: when it was stored, in seconds since the Unix epoch.
     :ivar groups: the digests of the recipients in each further group of a receiver, by the ``group_key``.
     :ivar identities: that of each pager, by its key.
+    :ivar severity: that of its receivers; ``None`` in a record of a release up to 2.0.0, which had one for all.
+    :ivar others: only in the stored record, which is the state of the highest severity: the states of the others.
     """
 
     format: int = _FORMAT
@@ -61,6 +66,19 @@ class State(msgspec.Struct):
     now_s: float = 0
     groups: dict[str, frozenset[str]] = {}
     identities: dict[str, str] = {}
+    severity: str | None = None
+    others: "list[State]" = []
+
+    @property
+    def informed_keys(self) -> set[str]:
+        """The receivers that were sent a message about one of the notices."""
+        entries = [entry for notice in self.notices.values() for entry in notice.knowledge.items()]
+        return {receiver_key_of(key) for key, knowledge in entries if knowledge.attempted != NOTHING}
+
+    def has_receiver(self, key: str) -> bool:
+        """Return whether it has anything about a receiver, even about one that was removed."""
+        has_knowledge = any(key in notice.knowledge for notice in self.notices.values())
+        return has_knowledge or key in self.paces or key in self.identities
 
 
 class _Header(msgspec.Struct):
@@ -88,6 +106,19 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
     return state
 
 
+def encode_states(states: Mapping[str, State]) -> bytes:
+    """Return the record for the states of some severities, of which there must be at least one."""
+    severities = sorted(states, key=level_of, reverse=True)
+    highest, *others = (msgspec.structs.replace(states[severity], severity=severity) for severity in severities)
+    return msgspec.json.encode(msgspec.structs.replace(highest, others=others))
+
+
+def split_by_severity(record: State, default_severity: str) -> dict[str, State]:
+    """Return the states in a decoded record. The default is for a record that names no severity."""
+    states = [msgspec.structs.replace(record, others=[]), *record.others]
+    return {state.severity or default_severity: state for state in states}
+
+
 def group_key(receiver_key: str, number: int) -> str:
     """Return the key of a further group of the recipients of a receiver."""
     return f"{receiver_key}.{number}"
@@ -101,13 +132,7 @@ def receiver_key_of(key: str) -> str:
 def adapt_to_receivers(state: State, receivers: Sequence[Addressee]) -> None:
     """Change a stored state for the present receivers. A pager whose URL has other options keeps its alerts."""
     keys = {receiver.key for receiver in receivers}
-    for receiver in receivers:
-        # Each removed line has at most one successor, and a line that is still there has none.
-        removed = [
-            key for key, identity in state.identities.items() if identity == receiver.identity and key not in keys
-        ]
-        if removed and receiver.key not in state.identities and receiver.key not in state.paces:
-            _rename_receiver(state, removed[0], receiver.key)
+    adopt_alerts([state], receivers)
     state.groups = {key: digests for key, digests in state.groups.items() if receiver_key_of(key) in keys}
     group_keys = [*(receiver.key for receiver in receivers), *state.groups]
     state.paces = {key: state.paces.get(key, Pace()) for key in group_keys}
@@ -115,6 +140,23 @@ def adapt_to_receivers(state: State, receivers: Sequence[Addressee]) -> None:
     informed_keys = {key for notice in state.notices.values() for key in notice.knowledge}
     state.identities = {key: identity for key, identity in state.identities.items() if key in informed_keys}
     state.identities |= {receiver.key: receiver.identity for receiver in receivers if receiver.identity}
+
+
+def adopt_alerts(states: Sequence[State], receivers: Sequence[Addressee]) -> None:
+    """Give each new pager what a removed one knows, if only the options of their URLs differ."""
+    keys = {receiver.key for receiver in receivers}
+    for receiver in receivers:
+        # Each removed line has at most one successor, and a line that is still there has none.
+        removed = [
+            (state, key)
+            for state in states
+            for key, identity in state.identities.items()
+            if identity == receiver.identity and key not in keys
+        ]
+        is_new = not any(receiver.key in state.identities or receiver.key in state.paces for state in states)
+        if removed and is_new:
+            state, old_key = removed[0]
+            _rename_receiver(state, old_key, receiver.key)
 
 
 def _rename_receiver(state: State, old_key: str, new_key: str) -> None:
@@ -144,8 +186,18 @@ def join_states(first: bytes, second: bytes) -> bytes:
     """
     if not first or not second:
         return first or second
-    states = [msgspec.json.decode(stored, type=State) for stored in (first, second)]
-    older, newer = sorted(states, key=lambda state: state.now_s)
+    records = [msgspec.json.decode(stored, type=State) for stored in (first, second)]
+    older, newer = sorted(records, key=lambda record: record.now_s)
+    if older.severity is None or newer.severity is None:
+        _join(older, newer)
+        return msgspec.json.encode(newer)
+    states = split_by_severity(newer, newer.severity)
+    for severity, state in split_by_severity(older, older.severity).items():
+        _join(state, states.setdefault(severity, State(ended=dict(newer.ended), now_s=newer.now_s)))
+    return encode_states(states)
+
+
+def _join(older: State, newer: State) -> None:
     for notice in older.notices.values():
         has_ended_since = notice.level != ENDED and notice.id in newer.ended
         if notice.id in newer.notices:
@@ -156,7 +208,6 @@ def join_states(first: bytes, second: bytes) -> bytes:
         elif not has_ended_since:
             newer.notices[notice.id] = notice
     newer.identities = older.identities | newer.identities
-    return msgspec.json.encode(newer)
 
 
 def _separate_advice(notice: Notice) -> None:

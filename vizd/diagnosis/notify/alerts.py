@@ -1,0 +1,204 @@
+"""The alerts of one receiver: which key a message gets, and which alerts are to be closed.
+
+A pager is a receiver that keeps an alert open until a request with the same key closes it. It rings only for a new
+key, so each piece of bad news opens another alert. The end of the incident closes them, one request each.
+Only an alert about lost data is left to a person, because the end of its incident brings no data back.
+"""
+
+from collections.abc import Callable, Mapping
+
+from vizd.diagnosis.notify.inputs import Situation
+from vizd.diagnosis.notify.notice import Knowledge, Notice
+from vizd.diagnosis.notify.stake import ENDED, NOTHING
+from vizd.diagnosis.notify.state import Addressee
+
+__all__ = ["Alerts", "create_alerts"]
+
+_MAX_OPEN_ALERTS = 10
+"""One incident keeps so many alerts open in a pager. More would only fill its list, so the oldest is closed."""
+_MAX_ALERTS = 100
+"""If a pager fails for so long that an incident has this many keys, the newest one is used again."""
+
+
+class Alerts:
+    """Those of a receiver that closes none, such as a chat. It learns of an end from one more message.
+
+    Its messages still have a key, because a pager whose URL sets an ``action`` is such a receiver.
+    """
+
+    def __init__(
+        self, receiver: Addressee, key: str, notices: Mapping[str, Notice], on_change: Callable[[], None]
+    ) -> None:
+        """The arguments are those of the ``Outbox``."""
+        self._receiver = receiver
+        self._key = key
+        self._notices = notices
+        self._on_change = on_change
+
+    def _knowledge(self, notice: Notice) -> Knowledge:
+        return notice.known_by(self._key)
+
+    def choose(self, notice: Notice, cluster_name: str | None, *, is_bad: bool) -> str:
+        """Return the key of the alert for a message that describes this notice."""
+        if self._receiver.fixed_alert:
+            return self._receiver.fixed_alert
+        if self._needs_new(notice, is_bad=is_bad):
+            return notice.alert_key(cluster_name)
+        return self._knowledge(notice).alerts[-1]
+
+    def _needs_new(self, notice: Notice, *, is_bad: bool) -> bool:
+        alerts = self._knowledge(notice).alerts
+        return not alerts or (is_bad and len(alerts) < _MAX_ALERTS)
+
+    def record_attempt(self, notice: Notice, alert: str, *, is_bad: bool) -> None:
+        """Note that a message with this key describes or lists a notice."""
+        knowledge = self._knowledge(notice)
+        if self._needs_new(notice, is_bad=is_bad) and alert not in knowledge.alerts:
+            self._add(knowledge, alert)
+            self._on_change()
+
+    def _add(self, knowledge: Knowledge, alert: str) -> None:
+        knowledge.alerts = [alert]
+
+    def takes_good_news(self, notice: Notice) -> bool:
+        """Return whether the receiver gets a message when an open incident has become better."""
+        return True
+
+    def takes_end(self, notice: Notice) -> bool:
+        """Return whether the end of a notice is a message like the others."""
+        return True
+
+    def needs_end(self, notice: Notice) -> bool:
+        """Return whether the end of a notice is worth any request."""
+        knowledge = self._knowledge(notice)
+        # An incident that was over within a silence is never sent.
+        return knowledge.attempted != NOTHING or not knowledge.is_muted
+
+    def has_missed_loss(self, notice: Notice) -> bool:
+        """Return whether an incident with lost data has ended before it could open the alert that outlasts it."""
+        return False
+
+    def mentions_open_loss(self, *, has_pager: bool) -> bool:
+        """Return whether the end of an incident with lost data says that an alert stays open.
+
+        :param has_pager: any receiver keeps such an alert open.
+        """
+        return has_pager
+
+    def to_close(self, notice: Notice) -> list[str]:
+        """Return the alerts of a notice that are open, and no longer needed."""
+        return []
+
+    def next_to_close(self, situation: Situation, least_severity: str) -> tuple[Notice, str] | None:
+        """Return an alert that can be closed now, with its notice; or ``None``."""
+        return None
+
+    def note_closed(self, alert: str) -> None:
+        """Process a request to close an alert that the receiver has accepted."""
+
+    def release_shared(self) -> None:
+        """Keep a notice from closing an alert that another notice still needs. The last one closes it.
+
+        Notices share an alert if they were in the same message.
+        """
+
+
+class _PagerAlerts(Alerts):
+    """Those of a pager."""
+
+    @property
+    def _leaves_loss_open(self) -> bool:
+        """Whether the alert about lost data outlasts its incident. With a fixed key, it would mute the next outage."""
+        return not self._receiver.fixed_alert
+
+    def record_attempt(self, notice: Notice, alert: str, *, is_bad: bool) -> None:
+        super().record_attempt(notice, alert, is_bad=is_bad)
+        knowledge = self._knowledge(notice)
+        reports_loss = notice.may_have_lost_data and not knowledge.confirmed.may_have_lost_data
+        if reports_loss and self._leaves_loss_open and knowledge.loss_alerts != [alert]:
+            # An earlier attempt may not have arrived, so this one counts.
+            knowledge.loss_alerts = [alert]
+            self._on_change()
+
+    def _add(self, knowledge: Knowledge, alert: str) -> None:
+        knowledge.alerts.append(alert)
+
+    def takes_good_news(self, notice: Notice) -> bool:
+        # Any request but a note would ring again if a person has resolved the alert. And a note needs an alert.
+        return self._receiver.takes_notes and bool(self._knowledge(notice).alerts)
+
+    def takes_end(self, notice: Notice) -> bool:
+        # The alerts of a lost incident stay open. Those of any other are closed instead.
+        return notice.is_lost
+
+    def needs_end(self, notice: Notice) -> bool:
+        awaits_unknown = notice.is_lost and bool(self._knowledge(notice).alerts)
+        return awaits_unknown or bool(self.to_close(notice)) or self.has_missed_loss(notice)
+
+    def has_missed_loss(self, notice: Notice) -> bool:
+        knowledge = self._knowledge(notice)
+        has_ended_with_loss = notice.level == ENDED and notice.may_have_lost_data and not notice.is_lost
+        is_told = knowledge.confirmed.may_have_lost_data or knowledge.is_muted
+        return self._leaves_loss_open and has_ended_with_loss and not is_told
+
+    def mentions_open_loss(self, *, has_pager: bool) -> bool:
+        return self._leaves_loss_open
+
+    def to_close(self, notice: Notice) -> list[str]:
+        needed = self._needed(notice)
+        return [alert for alert in self._knowledge(notice).alerts if alert not in needed]
+
+    def next_to_close(self, situation: Situation, least_severity: str) -> tuple[Notice, str] | None:
+        # The other schedule uses the same key, and still needs the alert.
+        if self._receiver.fixed_alert and situation.count_open_elsewhere(least_severity):
+            return None
+        for notice in self._notices.values():
+            alerts = self.to_close(notice)
+            if alerts:
+                return notice, alerts[0]
+        return None
+
+    def note_closed(self, alert: str) -> None:
+        for notice in self._notices.values():
+            alerts = self._knowledge(notice).alerts
+            if alert in alerts:
+                alerts.remove(alert)
+
+    def release_shared(self) -> None:
+        notices = self._notices.values()
+        needed_by_any = {alert for notice in notices for alert in self._needed(notice)}
+        # Their notices are about to be dropped, and no other one may close them afterwards.
+        left_to_person = {alert for notice in notices if notice.level == ENDED for alert in self._about_loss(notice)}
+        for notice in notices:
+            needed_only_by_others = needed_by_any.difference(self._needed(notice))
+            released = needed_only_by_others | left_to_person.difference(self._about_loss(notice))
+            knowledge = self._knowledge(notice)
+            knowledge.alerts = [alert for alert in knowledge.alerts if alert not in released]
+
+    def _needed(self, notice: Notice) -> list[str]:
+        """Return the alerts of a notice that have to stay open."""
+        alerts = self._knowledge(notice).alerts
+        # Nobody knows whether a lost incident is over.
+        if notice.is_lost:
+            return alerts
+        loss_alerts = self._about_loss(notice)
+        if notice.level == ENDED:
+            return loss_alerts
+        others = [alert for alert in alerts if alert not in loss_alerts]
+        return loss_alerts + others[len(loss_alerts) - _MAX_OPEN_ALERTS :]
+
+    def _about_loss(self, notice: Notice) -> list[str]:
+        """Return the alerts of a notice that only a person may resolve; none if the loss is disproved."""
+        knowledge = self._knowledge(notice)
+        if not (self._leaves_loss_open and notice.may_have_lost_data and knowledge.attempted.may_have_lost_data):
+            return []
+        # A stored notice may lack ``loss_alerts``. Its newest alert also says that writes may be lost.
+        return [alert for alert in knowledge.alerts if alert in knowledge.loss_alerts] or knowledge.alerts[-1:]
+
+
+def create_alerts(
+    receiver: Addressee, key: str, notices: Mapping[str, Notice], on_change: Callable[[], None]
+) -> Alerts:
+    """Return the alerts of a receiver, or of the group of its recipients that has this key."""
+    kind = _PagerAlerts if receiver.is_pager else Alerts
+    return kind(receiver, key, notices, on_change)
