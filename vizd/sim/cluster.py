@@ -143,8 +143,13 @@ class SimulatedCluster:
         return self._membership.down_nodes
 
     def takes_writes(self, shard: int) -> bool:
-        """Return whether a shard has a leader that reaches a majority. A slow or stalled engine only delays writes."""
-        return self._groups[shard].takes_writes
+        """Return whether a shard has a leader that reaches a majority, without the replicas in a lasting stall.
+
+        A slow engine, and one that stalls in bursts, only delays writes.
+        """
+        group = self._groups[shard]
+        working = [node for node in group.majority if self._engines[node, shard].max_writes is None]
+        return group.leader in working and 2 * len(working) > len(group.replicas)
 
     def advance(self, to_ms: int) -> list[tuple[int, VizEvent]]:
         """Do the same as ``advance_encoded``, but return decoded events."""
@@ -234,6 +239,8 @@ class SimulatedCluster:
             clock_errors_ms=self.clock_errors_ms,
             rate=rate,
             pause_clients=self._pause_clients,
+            are_clients_writing=lambda: self._are_clients_writing,
+            takes_writes=self.takes_writes,
         )
 
     def _report_initial_state(self) -> None:

@@ -12,6 +12,7 @@ from vizd.sim.model.compaction import LEVELS, SLOTS, Compactor, Heat
 from vizd.sim.model.context import SimulationContext
 from vizd.sim.model.flush import Flusher
 from vizd.sim.model.replica import Disk, Replica
+from vizd.sim.model.write_counter import WriteCounter
 from vizd.sim.model.write_pressure import HIGH_PRESSURE, L0_STALL_THRESHOLD, WritePressure
 from vizd.wire.vizd_pb2 import SlotHeatEvt, VizEvent, WalEvt
 
@@ -62,6 +63,8 @@ class StorageEngine:
     :ivar is_busy: whether it is flushing, compacting, or under too many writes.
     :ivar is_behind: whether its compactions are far behind its writes.
     :ivar is_open: whether it is running, provided that its node is up.
+    :ivar max_writes: while it is stalled, the number of writes that it ends in a second; otherwise ``None``.
+    :ivar write_counter: counts its writes, if its node reports these.
     :cvar compactor_type: the class of its compactor. A subclass may name another one.
     :cvar pressure_type: the same for its write pressure.
     """
@@ -80,6 +83,8 @@ class StorageEngine:
         self.is_busy = False
         self.is_behind = False
         self.is_open = True
+        self.max_writes: int | None = None
+        self.write_counter = WriteCounter()
         self._context = context
         self._disk = disk
         self._replica = Replica(context, node, shard)
@@ -147,6 +152,8 @@ class StorageEngine:
         self._become_idle()
         self._pressure.reset()
         self._waiting_files.clear()
+        self.max_writes = None
+        self.write_counter = WriteCounter()
 
     def report_truncated_log(self) -> None:
         """Report that the end of the log was damaged by a crash and has been cut off."""
@@ -176,6 +183,24 @@ class StorageEngine:
         def start() -> None:
             self._flusher.flush(then=None)
             self._replica.after(for_ms, lambda: self._flusher.flush(then=self._admit_and_compact))
+
+        self._fall_behind(start)
+
+    def flush_slowly(self, for_ms: float) -> None:
+        """Run a flush that takes ``for_ms``, and then completes."""
+        self._fall_behind(lambda: self._flusher.flush(then=self._admit_and_compact, delay_ms=for_ms))
+
+    def stall(self, for_ms: float, max_writes: int = 0) -> None:
+        """Block the writes for ``for_ms``, except for ``max_writes`` in each second. A flush then ends the stall."""
+        until_ms = self._context.scheduler.now_ms + for_ms
+
+        def start() -> None:
+            self.max_writes = max_writes
+            self._pressure.report_stalls_until(_MAX_L0_FILES, until_ms, then=end)
+
+        def end() -> None:
+            self.max_writes = None
+            self._flusher.flush(then=self._admit_and_compact)
 
         self._fall_behind(start)
 

@@ -48,10 +48,11 @@ class Flusher:
         self._file = 0
         self._seqno = 1
 
-    def flush(self, then: Callable[[int], object] | None) -> None:
+    def flush(self, then: Callable[[int], object] | None, delay_ms: float = 0) -> None:
         """Flush the memtable in steps, then call ``then`` with the number of the new file.
 
         :param then: ``None``: the flush fails after its start, which nodes do not report.
+        :param delay_ms: it takes so much longer than usual.
         """
         rng = self._rng
         memtable_bytes = round(_MEMTABLE_BYTES * rng.uniform(0.6, 1.0))
@@ -69,7 +70,7 @@ class Flusher:
             self._on_new_segment()
             self._replica.report_wal(WalEvt(seg=self.segment, segment_roll=WalEvt.SegmentRoll(bytes=memtable_bytes)))
             if then is not None:
-                self._replica.after(rng.uniform(*_FLUSH_COMPLETE_MS), lambda: complete(then))
+                self._replica.after(delay_ms + rng.uniform(*_FLUSH_COMPLETE_MS), lambda: complete(then))
 
         def complete(then: Callable[[int], object]) -> None:
             self._file += 1

@@ -27,6 +27,7 @@ class Membership:
 
     :ivar down_nodes: nodes whose processes do not run: dead or departed.
     :ivar frozen_nodes: nodes whose processes are stopped, and keep their connections.
+    :ivar hung_since_ms: the nodes whose disks hang, each with the time since when.
     :ivar unreachable_nodes: nodes that take no part in Raft: down, frozen, cut off from all, or with a disk that hangs.
     :ivar isolated_nodes: one side of a network partition. These nodes reach each other, but not the rest.
     :ivar swim: what the nodes report about each other.
@@ -53,12 +54,11 @@ class Membership:
         """
         self.down_nodes = down_nodes
         self.frozen_nodes = frozen_nodes
+        self.hung_since_ms: dict[int, int] = {}
         self.unreachable_nodes: set[int] = set()
         self.isolated_nodes: set[int] = set()
         self._cut_off_nodes: set[int] = set()
         """The nodes that run, but reach no other node."""
-        self._hung_nodes: set[int] = set()
-        """The nodes whose disks hang."""
         self._silent_nodes: set[int] = set()
         """The nodes that neither send nor answer probes: down, frozen or cut off."""
         self._context = context
@@ -92,7 +92,15 @@ class Membership:
 
     def hang_disk(self, node: int, for_ms: float) -> None:
         """Let no fsync of ``node`` end for ``for_ms``. Its Raft groups wait for the disk, but it answers probes."""
-        self._add_for(self._hung_nodes, {node}, for_ms)
+
+        def recover() -> None:
+            del self.hung_since_ms[node]
+            self._propagate_change()
+
+        if node not in self.hung_since_ms:
+            self.hung_since_ms[node] = self._context.scheduler.now_ms
+            self._context.scheduler.after(for_ms, recover)
+            self._propagate_change()
 
     def partition_network(self, side: Collection[int], for_ms: float) -> None:
         """Separate ``side`` from the other nodes for ``for_ms``. If some are isolated already, ``side`` joins them."""
@@ -108,10 +116,12 @@ class Membership:
             for_ms = self._context.rng.uniform(*_CRASHED_MS)
         self._end_process(node, for_ms, then, crashed=True)
 
-    def leave(self, node: int) -> None:
+    def leave(self, node: int, for_ms: float | None = None) -> None:
         """Restart ``node`` in an orderly way: it gives up its shards, reports that it leaves, and returns later.
 
         It does not leave if it is down, frozen or cut off at the end of the handover.
+
+        :param for_ms: the time from its leave to its return; ``None``: a random time in ``_DEPARTED_MS``.
         """
 
         def depart() -> None:
@@ -120,7 +130,7 @@ class Membership:
                 return
             observers = [other for other in self._nodes if other != node and self._reaches(other, node)]
             self.swim.leave(node, observers)
-            away_ms = self._context.rng.uniform(*_DEPARTED_MS)
+            away_ms = self._context.rng.uniform(*_DEPARTED_MS) if for_ms is None else for_ms
             self._end_process(node, away_ms, then=lambda: None, crashed=False)
 
         # While the node is cut off, its shards elect other leaders. The end of that is scheduled before ``depart``.
@@ -160,7 +170,7 @@ class Membership:
         self._silent_nodes = self.down_nodes | self.frozen_nodes | self._cut_off_nodes
         # This set is changed in place, because Raft groups have a reference to it.
         self.unreachable_nodes.clear()
-        self.unreachable_nodes.update(self._silent_nodes, self._hung_nodes)
+        self.unreachable_nodes.update(self._silent_nodes, self.hung_since_ms)
 
     def _propagate_change(self) -> None:
         """Let the other nodes and the cluster notice that a fault has started or ended."""

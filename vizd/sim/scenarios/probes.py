@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from functools import partial
 
+from vizd.sim.model.raft import RaftGroup
 from vizd.sim.scenarios.healthy import start_healthy_activity
 from vizd.sim.scenarios.repeated import repeated_fault
 from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster, schedule_text, time_text
@@ -18,8 +19,9 @@ _PROBES_TEXT = f"all nodes probe their disks; {schedule_text(_FIRST_FAULT_MS, _E
 _GIB = 1 << 30
 
 
-def _success(free_gib: int = 60) -> LsmEvt:
-    return LsmEvt(disk_probe=LsmEvt.DiskProbe(ms=2, free_bytes=free_gib * _GIB, total_bytes=100 * _GIB))
+def _success(free_gib: int = 60, slowness: float = 1) -> LsmEvt:
+    probe = LsmEvt.DiskProbe(ms=round(2 * slowness), free_bytes=free_gib * _GIB, total_bytes=100 * _GIB)
+    return LsmEvt(disk_probe=probe)
 
 
 def _failures(error: str, *, is_full: bool = False) -> list[LsmEvt]:
@@ -33,17 +35,41 @@ def _report(cluster: ScenarioCluster, node: int, content: LsmEvt, shard: int | N
 
 
 def report_probes_and_counters(cluster: ScenarioCluster) -> None:
-    """Report one second of healthy nodes. The majority of a shard applies its writes, and its leader serves reads."""
-    frozen_nodes = cluster.membership.frozen_nodes
-    for node in set(cluster.nodes) - frozen_nodes:
-        _report(cluster, node, _success(free_gib=40 + node % 10 * 5))
-    for group in cluster.groups_with_leader():
+    """Report one second of the probe of each running node, and of the counters of its engines."""
+    stopped_nodes = cluster.membership.frozen_nodes | cluster.membership.down_nodes
+    for node in cluster.nodes:
+        if node not in stopped_nodes:
+            _report(cluster, node, _probe_result(cluster, node))
+    for group in cluster.groups:
         # A few shards receive most of the writes.
-        writes = 300 // (1 + group.shard * 7 % 24) + cluster.context.rng.randrange(10)
-        for node in set(group.majority) - frozen_nodes:
-            reads = 3 * writes if node == group.leader else 0
-            counts = LsmEvt.Operations(reads_begun=reads, reads_ended=reads, writes_begun=writes, writes_ended=writes)
-            _report(cluster, node, LsmEvt(operations=counts), group.shard)
+        requested = 300 // (1 + group.shard * 7 % 24) + cluster.context.rng.randrange(10)
+        writes = requested if cluster.are_clients_writing() and group.takes_writes else 0
+        for node in group.replicas:
+            if node not in stopped_nodes:
+                _report_counters(cluster, group, node, writes if node in group.majority else 0)
+
+
+def _probe_result(cluster: ScenarioCluster, node: int) -> LsmEvt:
+    hung_ms = cluster.membership.hung_since_ms.get(node)
+    if hung_ms is not None:
+        return LsmEvt(disk_probe_pending=LsmEvt.DiskProbePending(ms=cluster.context.scheduler.now_ms - hung_ms))
+    return _success(free_gib=40 + node % 10 * 5, slowness=cluster.disks[node].slowness)
+
+
+def _report_counters(cluster: ScenarioCluster, group: RaftGroup, node: int, writes: int) -> None:
+    """Report the counters of a replica that could get so many writes. The leader also serves reads."""
+    engine = cluster.engines[node, group.shard]
+    if engine.max_writes is None and not cluster.takes_writes(group.shard):
+        # It gets only what the stalled replicas let through.
+        limits = (cluster.engines[other, group.shard].max_writes for other in group.replicas)
+        writes = min([writes, *(limit for limit in limits if limit is not None)])
+    begun, ended, overdue = engine.write_counter.count_second(writes, engine.max_writes)
+    if begun or ended:
+        reads = 3 * begun if node == group.leader else 0
+        counts = LsmEvt.Operations(reads_begun=reads, reads_ended=reads, writes_begun=begun, writes_ended=ended)
+        _report(cluster, node, LsmEvt(operations=counts), group.shard)
+    if overdue:
+        _report(cluster, node, LsmEvt(writes_overdue=LsmEvt.WritesOverdue(count=overdue)), group.shard)
 
 
 def _start_probes(cluster: ScenarioCluster, first_results: list[LsmEvt] | None = None) -> dict[int, list[LsmEvt]]:

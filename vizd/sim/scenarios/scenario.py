@@ -34,6 +34,8 @@ class ScenarioCluster:
     :ivar clock_errors_ms: by node, the error of its clock (its time minus the correct time), if it has one.
     :ivar rate: events per second of the whole cluster.
     :ivar pause_clients: stops all writes for the given milliseconds, although the shards would take them.
+    :ivar are_clients_writing: returns whether the clients try to write now.
+    :ivar takes_writes: ``SimulatedCluster.takes_writes``.
     """
 
     context: SimulationContext
@@ -47,6 +49,8 @@ class ScenarioCluster:
     clock_errors_ms: dict[int, int]
     rate: int
     pause_clients: Callable[[float], None]
+    are_clients_writing: Callable[[], bool]
+    takes_writes: Callable[[int], bool]
 
     @property
     def has_open_engine(self) -> bool:
