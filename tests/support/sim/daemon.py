@@ -6,16 +6,18 @@ handling, registry, decoder, inbox, coalescer and log to the folds. Only the tra
 
 import asyncio
 import selectors
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from typing import Self
 
 from twisted.internet.task import Clock
 
 from tests.support.sim.node_process import MANY_EVENTS, Process
+from vizd.daemon.log_service import disconnect_mark, known_publishers
 from vizd.diagnosis.findings.finding import Finding
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import Position, Window
+from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
 from vizd.ingest.ack_pacer import AckPacer
@@ -56,28 +58,53 @@ class SimulatedDaemon:
         """
         :param tick_ms: the interval at which nodes send and the daemon writes a window.
         """
-        self.folds = Folds(Settings(_KEPT_MS))
-        self.insight, self.incidents = self.folds.insight, self.folds.incidents
         self.told: list[tuple[Finding, str]] = []
-        self.insight.listen(lambda finding, word: self.told.append((finding, word)))
         self.log = MemoryLog("here", _KEPT_MS, 1 << 30)
         self._unfolded: deque[Window] = deque()
         self.log.listen(self._unfolded.append)
+        self.log.listen(lambda window: self._acks.add_window(window))
         self.start_ms = self.now_ms = self.folded_ms = start_ms
-        self.loop = _SimulatedLoop()
+        self.allowance = allowance
         self._tick_ms = tick_ms
+        self._start_process(Folds(Settings(_KEPT_MS)))
+
+    def _start_process(self, folds: Folds) -> None:
+        """Create all that ends with the process of the daemon."""
+        self.folds = folds
+        self.insight, self.incidents = folds.insight, folds.incidents
+        self.insight.listen(lambda finding, word: self.told.append((finding, word)))
+        self.loop = _SimulatedLoop()
+        self.loop.now_s = (self.now_ms - self.start_ms) / 1_000
         self._inbox = Inbox()
-        self._inbox.allowance = self.allowance = allowance
-        self._builder = WindowBuilder(self.log, start_ms, 0)
+        self._inbox.allowance = self.allowance
+        self._builder = WindowBuilder(self.log, self.now_ms, self.now_ms - self.start_ms)
         self.calls = self.loop.run_until_complete(self._made_calls())
         self._inbox.on_drained = self.calls.resume_reading
         self._ack_clock = Clock()
         self._acks = AckPacer(self._ack_clock, self.calls.acknowledge_marks)
-        self.log.listen(self._acks.add_window)
         self._watching = self.loop.create_task(self.calls.mark_silent_nodes())  # Loops keep weak references.
 
+    def start_again(self) -> None:
+        """After ``end``, start a daemon on the same log, from a keyframe of its last window."""
+        pieces_by_part = defaultdict(list)
+        for part, piece in self.folds.keyframe_parts(whole=True):
+            pieces_by_part[part].append(piece)
+        folds = Folds(self.folds.settings)
+        folds.restore(self.log.head, pieces_by_part.__getitem__, lambda part: [pieces_by_part[part]])
+        self._start_process(folds)
+        marks = [disconnect_mark(publisher, stored) for publisher, stored in folds.publishers if stored.connected]
+        if marks:
+            self.log.append(WindowDraft(opened_ms=self.folded_ms, length_ms=0, facets=[], fragments=[], marks=marks))
+
+    def append_mark(self, mark: PublisherMark) -> None:
+        """Store the request of an operator in the next window."""
+        self._inbox.append_mark(mark)
+
     async def _made_calls(self) -> PublishCalls:
-        return PublishCalls(Registry(), self._inbox, lambda: self.now_ms, lambda *_: None, lambda *_: lambda: None)
+        registry = Registry()
+        for publisher in known_publishers(self.folds.publishers):
+            registry.add_stored_publisher(publisher)
+        return PublishCalls(registry, self._inbox, lambda: self.now_ms, lambda *_: None, lambda *_: lambda: None)
 
     def publish(self) -> None:
         """Send what the nodes send until ``now_ms``."""
@@ -116,13 +143,12 @@ class SimulatedDaemon:
             window = self._unfolded.popleft()
             self.folded_ms = window.end_ms
             # Not with ``Folds.fold``, which only logs an error.
-            for each in (folds.coverage, folds.timeline, folds.cluster, self.insight, self.incidents):
-                each.fold(window)
-            folds.availability.fold(window)
-            folds.storage.fold(window)
+            for each in folds.in_order:
+                if each is not folds.projection:
+                    each.fold(window)
 
     def end(self) -> Self:
-        """Close the event loop. ``run`` cannot be called any more."""
+        """Close the event loop, as a daemon does that is killed. ``run`` then needs ``start_again``."""
         self.loop.end()
         return self
 
@@ -141,6 +167,7 @@ class Simulation(SimulatedDaemon):
     """A simulated cluster, and what the daemon concludes about it.
 
     :ivar refused_nodes: nodes whose connections to the daemon are reset, and which can't open new ones.
+    :ivar names: the name with which the next process of each node connects.
     """
 
     def __init__(
@@ -161,6 +188,7 @@ class Simulation(SimulatedDaemon):
         super().__init__(tick_ms, start_ms)
         self.cluster = SimulatedCluster(nodes, shards, rate, seed, start_ms, scenario, as_of_today)
         self.refused_nodes: set[int] = set()
+        self.names = dict(self.cluster.names)
         self._incarnations = 0
         self._nodes: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
         self._ended: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
@@ -169,9 +197,19 @@ class Simulation(SimulatedDaemon):
     def has_unread(self) -> bool:
         return any(process.unread for each in self._nodes.values() for process in each)
 
+    def start_again(self) -> None:
+        super().start_again()
+        for processes in self._nodes.values():
+            for process in processes:
+                process.move_to(self.loop, self.calls)
+
+    def take_events(self) -> list[tuple[int, EncodedEvent]]:
+        """Return the events that the nodes publish until ``now_ms``."""
+        return self.cluster.advance_encoded(self.now_ms)
+
     def publish(self) -> None:
         by_node: dict[int, list[EncodedEvent]] = {node: [] for node in self._nodes}
-        for node, event in self.cluster.advance_encoded(self.now_ms):
+        for node, event in self.take_events():
             by_node[node].append(event)
         for node, processes in self._nodes.items():
             uplink = self.cluster.uplinks[node]
@@ -193,7 +231,7 @@ class Simulation(SimulatedDaemon):
 
     def _process(self, node: int, max_buffered_events: int) -> Process:
         self._incarnations += 1
-        hello = Hello(node=node, node_name=self.cluster.names[node], incarnation=self._incarnations)
+        hello = Hello(node=node, node_name=self.names[node], incarnation=self._incarnations)
         return Process(hello, max_buffered_events, self.loop, self.calls)
 
 

@@ -65,6 +65,13 @@ class Process:
             self._is_disconnected = True
             self.end()
 
+    def move_to(self, loop: asyncio.AbstractEventLoop, calls: PublishCalls) -> None:
+        """Let ``speak`` connect to the next process of the daemon."""
+        self._loop = loop
+        self._calls = calls
+        self._is_disconnected = True
+        self._stream = Stream()
+
     def end(self) -> None:
         """End the stream, as a process does that stops."""
         self._stream.send(None)

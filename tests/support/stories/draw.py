@@ -1,0 +1,158 @@
+"""Draws a story from a seed. All its times are multiples of half a second."""
+
+from dataclasses import replace
+from random import Random
+
+from tests.support.stories.story import (
+    FLUSHES_APART_S,
+    LOOP_CRASH_S,
+    OF_PROCESS,
+    SLOW_FLUSH_S,
+    TAKEOVER_S,
+    Fault,
+    Kind,
+    Silence,
+    Span,
+    Story,
+)
+
+_FIRST_FAULT_S = 45
+"""The daemon needs 30 s to learn the replicas of a new shard."""
+_WEIGHTS = {
+    Kind.CRASH: 6,
+    Kind.FREEZE: 4,
+    Kind.HANGING_DISK: 3,
+    Kind.SLOW_DISK: 1,
+    Kind.SLOW_FLUSHES: 1,
+    Kind.STALL: 3,
+    Kind.LOST_WRITE: 1,
+    Kind.PARTITION: 3,
+    Kind.LEAVE: 2,
+    Kind.RESTART_LOOP: 2,
+    Kind.REPLACEMENT: 1,
+    Kind.TAKEOVER: 1,
+}
+_OF_SEVERAL_NODES = (Kind.CRASH, Kind.FREEZE, Kind.HANGING_DISK, Kind.LEAVE)
+_OF_PLANNED_WORK = (Kind.CRASH, Kind.CRASH, Kind.LEAVE, Kind.REPLACEMENT, Kind.TAKEOVER)
+_SEEN_S = 10
+"""A silence that is meant to cover a fault lasts at least so much longer."""
+
+
+def draw_story(seed: int) -> Story:
+    rng = Random(seed)
+    story = Story(seed, nodes=rng.choice((3, 3, 4, 5, 5, 6, 7)), faults=(), has_swim=rng.random() < 0.8)
+    story = _with_planned_work(rng, story) if rng.random() < 0.12 else _with_faults(rng, story)
+    story = replace(story, faults=tuple(_with_forgetting(rng, story, fault) for fault in story.faults))
+    if rng.random() < 0.25:
+        story = replace(story, idle=(_span_near_fault(rng, story, lengths_s=(20, 60, 200)),))
+    if rng.random() < 0.3:
+        story = _with_downtime(rng, story)
+    return story
+
+
+def _about(rng: Random, *choices_s: float) -> float:
+    """Return about one of these times."""
+    return round(2 * rng.choice(choices_s) * rng.uniform(0.7, 1.3)) / 2
+
+
+def _with_faults(rng: Random, story: Story) -> Story:
+    """Add up to three faults, which can overlap, and silences for some."""
+    at_s = _FIRST_FAULT_S
+    for _ in range(rng.choice((1, 2, 2, 3, 3))):
+        [kind] = rng.choices(list(_WEIGHTS), list(_WEIGHTS.values()))
+        fault = _draw_fault(rng, story, kind, at_s)
+        if any(_exclude_each_other(fault, other) for other in story.faults):
+            continue
+        story = replace(story, faults=(*story.faults, fault))
+        if rng.random() < 0.25:
+            story = replace(story, silences=(*story.silences, _draw_silence(rng, fault)))
+        at_s += _about(rng, 2, 10, 30, 60, 120)
+    return story
+
+
+def _with_planned_work(rng: Random, story: Story) -> Story:
+    """Restart or replace one node after another, each in a silence of its own."""
+    at_s = _FIRST_FAULT_S
+    for node in rng.sample(range(1, story.nodes + 1), rng.choice((2, 3))):
+        kind = rng.choice(_OF_PLANNED_WORK)
+        back_s = at_s + (TAKEOVER_S if kind is Kind.TAKEOVER else _about(rng, 8, 25))
+        silence = Silence(Span(at_s - 2, back_s + _SEEN_S + _about(rng, 1, 10)), frozenset({node}))
+        fault = Fault(kind, at_s, {node: back_s})
+        story = replace(story, faults=(*story.faults, fault), silences=(*story.silences, silence))
+        # The next silence starts before this one ends, or soon afterwards.
+        at_s = silence.span.to_s + rng.choice((-3, 3, 10))
+    return story
+
+
+def _draw_fault(rng: Random, story: Story, kind: Kind, at_s: float) -> Fault:
+    if kind is Kind.PARTITION:
+        count = rng.randint(1, story.nodes // 2)
+    else:
+        count = rng.choice((1, 1, 1, 2, 2, rng.randint(1, story.nodes))) if kind in _OF_SEVERAL_NODES else 1
+    nodes = rng.sample(range(1, story.nodes + 1), count)
+
+    length_s = _about(rng, 3, 10, 25, 50, 50, 90)
+    amount = 0
+    if kind is Kind.STALL:
+        amount = rng.choice((0, 1))
+    elif kind is Kind.RESTART_LOOP:
+        amount = rng.choice((6, 12, 25))
+        length_s = amount * rng.randint(2, 5) + LOOP_CRASH_S
+    elif kind is Kind.SLOW_FLUSHES:
+        length_s = SLOW_FLUSH_S + FLUSHES_APART_S * rng.randint(0, 2)
+    elif kind is Kind.TAKEOVER:
+        length_s = TAKEOVER_S
+    elif kind is Kind.LOST_WRITE:
+        length_s = 1
+    apart_s = 0 if kind is Kind.PARTITION else _about(rng, 0, 5, 15, 40)
+    return Fault(kind, at_s, {node: at_s + length_s + index * apart_s for index, node in enumerate(nodes)}, amount)
+
+
+def _exclude_each_other(one: Fault, other: Fault) -> bool:
+    """Return whether two faults can't both happen, such as the freeze of a node that is down."""
+    # An operator may still have to forget the old name of a takeover.
+    margin_s = 60 if Kind.TAKEOVER in (one.kind, other.kind) else 2
+    if not one.span.overlaps(other.span.from_s - margin_s, other.span.to_s + margin_s):
+        return False
+    if one.kind is other.kind is Kind.PARTITION:
+        return True
+    is_alike = one.kind is other.kind or {one.kind, other.kind} <= OF_PROCESS
+    return is_alike and bool(one.nodes & other.nodes)
+
+
+def _draw_silence(rng: Random, fault: Fault) -> Silence:
+    """Return a silence that starts before a fault, and outlasts it or not."""
+    ends_s = [fault.span.to_s + _SEEN_S + _about(rng, 1, 20, 170), fault.at_s + _about(rng, 10, 30)]
+    to_s = rng.choices(ends_s, (2, 1))[0]
+    return Silence(Span(fault.at_s - 2, to_s), rng.choice((fault.nodes, frozenset())))
+
+
+def _with_forgetting(rng: Random, story: Story, fault: Fault) -> Fault:
+    """Let an operator forget the old name of a takeover, unless the manual says that this is not needed."""
+    if fault.kind is not Kind.TAKEOVER:
+        return fault
+    is_planned = all(story.is_silenced(at_s, fault.nodes) for at_s in fault.span)
+    is_alone = not any(other.span.overlaps(*fault.span) for other in story.faults if other is not fault)
+    if is_planned and story.has_swim and is_alone:
+        return fault
+    forget_s = fault.span.to_s + (2 if is_planned else _about(rng, 5, 35))
+    return replace(fault, repairs_s=dict.fromkeys(fault.nodes, forget_s), is_forgotten=True)
+
+
+def _span_near_fault(rng: Random, story: Story, lengths_s: tuple[float, ...]) -> Span:
+    """Return a time that starts or ends near the start or a repair of a fault."""
+    fault = rng.choice(story.faults)
+    near_s = rng.choice([fault.at_s, *fault.repairs_s.values()]) + rng.randint(-20, 20) / 2
+    length_s = _about(rng, *lengths_s)
+    from_s = max(_FIRST_FAULT_S - 10, rng.choice((near_s, near_s - length_s)))
+    return Span(from_s, from_s + length_s)
+
+
+def _with_downtime(rng: Random, story: Story) -> Story:
+    """Add a restart of the daemon, unless an operator needs the daemon at that time."""
+    downtime = _span_near_fault(rng, story, lengths_s=(1, 7, 7, 20, 60))
+    requests_s = [silence.span.from_s for silence in story.silences]
+    requests_s += [fault.span.to_s for fault in story.faults if fault.is_forgotten]
+    if any(downtime.overlaps(at_s - 6, at_s + 1) for at_s in requests_s):
+        return story
+    return replace(story, downtimes=(downtime,))

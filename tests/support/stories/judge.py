@@ -1,0 +1,47 @@
+"""Checks the outcome of a story against the promises of the alarm."""
+
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import NamedTuple
+
+from tests.support.stories.lost_pages import ABOUT_LOSS, find_lost_pages, find_unreported_losses
+from tests.support.stories.needless_pages import find_needless_rings
+from tests.support.stories.outcome import Outcome
+from tests.support.stories.statements import find_false_statements
+from tests.support.stories.story import Story
+
+_CLOSE_S = 180
+"""An alert closes within this time of the last repair."""
+
+
+class Promise(StrEnum):
+    NO_LOST_PAGE = "lost page"
+    NO_NEEDLESS_PAGE = "needless page"
+    SILENT_WORK = "broken silence"
+    EACH_ALERT_CLOSES = "open alert"
+    NO_FALSE_STATEMENT = "false statement"
+
+
+class Breach(NamedTuple):
+    promise: Promise
+    why: str
+
+
+def judge(story: Story, outcome: Outcome) -> list[Breach]:
+    breaches = [Breach(Promise.NO_LOST_PAGE, why) for why in find_lost_pages(story, outcome)]
+    breaches += [Breach(Promise.NO_LOST_PAGE, why) for why in find_unreported_losses(story, outcome)]
+    for ring, is_silenced in find_needless_rings(story, outcome):
+        promise = Promise.SILENT_WORK if is_silenced else Promise.NO_NEEDLESS_PAGE
+        breaches.append(Breach(promise, f"the pager rings at {ring.at_s:g} s"))
+    breaches += [Breach(Promise.EACH_ALERT_CLOSES, why) for why in _find_open_alerts(story, outcome)]
+    breaches += [Breach(Promise.NO_FALSE_STATEMENT, why) for why in find_false_statements(story, outcome)]
+    return breaches
+
+
+def _find_open_alerts(story: Story, outcome: Outcome) -> Iterator[str]:
+    due_s = story.last_change_s + _CLOSE_S
+    # The end of an incident says whether its loss still stands. Only then may an alert about a loss stay open.
+    has_loss = any(told.title.startswith("ENDED") and ABOUT_LOSS.search(told.text) for told in outcome.chat)
+    for ring in outcome.rings:
+        if ring.is_open(due_s) and not (has_loss and ABOUT_LOSS.search(ring.told.text)):
+            yield f"the alert of {ring.at_s:g} s is still open at {due_s:g} s"

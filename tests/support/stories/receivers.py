@@ -1,0 +1,55 @@
+"""A pager and a chat that always work, and write what they get into an ``Outcome``."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+
+from tests.support.sim.daemon import START_MS
+from tests.support.stories.outcome import Outcome, Ring, Told
+from vizd.diagnosis.notify.attempt import Attempt
+from vizd.diagnosis.notify.message import Message
+
+
+@dataclass(frozen=True)
+class Receiver:
+    key: str
+    is_pager: bool = False
+    fixed_alert: str | None = None
+    takes_notes: bool = False
+    identity: str | None = None
+
+
+PAGER = Receiver("pager", is_pager=True)
+CHAT = Receiver("chat")
+
+
+class Receivers:
+    """The transport of a dispatcher. The pager rings for each key that is not open."""
+
+    def __init__(self, outcome: Outcome, now_s: Callable[[], float]) -> None:
+        self._outcome = outcome
+        self._now_s = now_s
+        self._open: dict[str, Ring] = {}
+
+    async def send(self, receiver: Receiver, message: Message) -> Attempt:
+        incidents = tuple(map(_in_story_time, (message.routing, *message.routing["others"])))
+        told = Told(self._now_s(), message.title, message.body, incidents)
+        if not receiver.is_pager:
+            self._outcome.chat.append(told)
+        elif message.closes_alert:
+            self._open.pop(message.alert).closed_s = told.at_s
+        elif message.alert not in self._open:
+            self._open[message.alert] = Ring(told)
+            self._outcome.rings.append(self._open[message.alert])
+        return Attempt()
+
+    def report_sent(self, receiver: Receiver) -> None:
+        pass
+
+    def report_dropped(self, receiver: Receiver, count: int) -> None:
+        raise AssertionError(f"{count} incidents were never sent to the {receiver.key}")
+
+
+def _in_story_time(incident: Mapping) -> dict:
+    """Return the JSON of an incident with ``from_s`` and, after its end, ``to_s``."""
+    times_ms = {"from_s": incident["from_ms"], "to_s": incident["to_ms"]}
+    return {**incident, **{name: (at_ms - START_MS) / 1_000 for name, at_ms in times_ms.items() if at_ms is not None}}

@@ -1,0 +1,90 @@
+"""Finds the statements in messages that the truth excludes."""
+
+import re
+from collections.abc import Iterator
+
+from tests.support.stories.lost_pages import ABOUT_LOSS
+from tests.support.stories.outcome import Outcome, Told
+from tests.support.stories.story import OF_PROCESS, Fault, Kind, Story
+
+_ENDED = OF_PROCESS - {Kind.FREEZE}
+_OF_DISK = {Kind.HANGING_DISK, Kind.SLOW_DISK, Kind.SLOW_FLUSHES}
+_KINDS_BY_WORDS = {
+    r"partition|(can't|could not) reach|cut off from": {Kind.PARTITION},
+    r"\bdied\b|restart": _ENDED,
+    r"\bleft\b": {Kind.LEAVE},
+    r"taken (its|the) number": {Kind.TAKEOVER},
+    r"disk|fsync": _OF_DISK,
+    r"flush": {Kind.SLOW_FLUSHES, Kind.STALL},
+    r"never ended": {Kind.LOST_WRITE},
+}
+"""The faults of which one must have happened if a title has these words."""
+_DEATHS = re.compile(r"nodes? ([\d, ]+(?:and \d+)?) died", re.IGNORECASE)
+_STOPPED = re.compile(r"(\d+) shards? takes? no writes")
+_DURATION = re.compile(
+    r"(?:took no writes|may have failed|had probably also stopped) for (?:up to |at most )?(?:(\d+) min ?)?(?:(\d+) s)?"
+)
+_STALE_S = 10
+"""A statement about the present may be so old."""
+_ROUNDING_S = 2
+"""A duration is given in whole seconds, and the events that date its start and its end come once a second."""
+
+
+def find_false_statements(story: Story, outcome: Outcome) -> Iterator[str]:
+    # The pager gets no other statements than the chat.
+    for told in outcome.chat:
+        faults = [fault for fault in story.faults if fault.at_s <= told.at_s]
+        wrong = [*_wrong_causes(faults, told), *_wrong_nodes(faults, told), *_wrong_impact(outcome, told)]
+        if ABOUT_LOSS.search(told.text) and not _may_have_lost(faults, told):
+            wrong.append("no write can be lost")
+        for why in wrong:
+            yield f"at {told.at_s:g} s, {why}"
+
+
+def _wrong_causes(faults: list[Fault], told: Told) -> Iterator[str]:
+    kinds = {fault.kind for fault in faults}
+    for words, needed in _KINDS_BY_WORDS.items():
+        found = re.search(words, told.title, re.IGNORECASE)
+        if found and not kinds & needed:
+            yield f"the title says {found[0]!r}"
+
+
+def _wrong_nodes(faults: list[Fault], told: Told) -> Iterator[str]:
+    ended = {node for fault in faults if fault.kind in _ENDED for node in fault.nodes}
+    said_dead = {int(node) for nodes in _DEATHS.findall(told.title) for node in re.findall(r"\d+", nodes)}
+    if said_dead - ended:
+        yield f"node {min(said_dead - ended)} has not died"
+    # A partition affects the nodes of both sides.
+    if all(fault.kind is not Kind.PARTITION for fault in faults):
+        healthy = told.nodes.difference(*(fault.nodes for fault in faults))
+        if healthy:
+            yield f"node {min(healthy)} has had no fault"
+
+
+def _may_have_lost(faults: list[Fault], told: Told) -> bool:
+    for fault in faults:
+        if fault.kind is Kind.LOST_WRITE:
+            return True
+        if fault.kind is Kind.SLOW_FLUSHES:
+            during = (other for other in faults if other.kind in _ENDED and other.span.overlaps(*fault.span))
+            if not told.title.startswith("ENDED") or any(other.nodes & fault.nodes for other in during):
+                return True
+    return False
+
+
+def _wrong_impact(outcome: Outcome, told: Told) -> Iterator[str]:
+    recent = {stop.shard for stop in outcome.stops if stop.span.overlaps(told.at_s - _STALE_S, told.at_s)}
+    for count in _STOPPED.findall(told.text):
+        if int(count) > len(recent):
+            yield f"{count} shards are said to take no writes, and {len(recent)} take none"
+
+    incident = told.incidents[0]
+    stops = [stop.span for stop in outcome.stops if stop.shard in incident["shards"] and not stop.is_planned]
+    if "Writes are back" in told.text and any(span.has(told.at_s - _STALE_S) and span.has(told.at_s) for span in stops):
+        yield "writes are not back"
+
+    said_s = [60 * int(minutes or 0) + int(seconds or 0) for minutes, seconds in _DURATION.findall(told.text)]
+    if said_s and incident["state"] == "ended":
+        during = [span.length_s for span in stops if span.overlaps(incident["from_s"], incident["to_s"])]
+        if sum(said_s) < max(during, default=0) - _ROUNDING_S:
+            yield f"the outage is said to have lasted {sum(said_s)} s, and has lasted {max(during):g} s"
