@@ -53,6 +53,22 @@ class RealDaemonTests(VizctlCase):
             self.assertEqual(("node-2" in first["id"], first["open"]), (True, False))
             self.assertNotIn("warning", self.end(command)[1])
 
+    def test_it_goes_on_and_misses_nothing_if_the_first_handshake_is_cut_off(self) -> None:
+        self.die_and_return(3)
+        proxy = Proxy(self.daemon.http_port, refused="/ws/")
+        self.addCleanup(proxy.close)
+        url = f"http://127.0.0.1:{proxy.port}"
+        commands = []
+        for name in ("incidents", "findings"):
+            commands.append(self.start(name, "--follow", "--json", "--url", url))
+            handshake = f"{name}=true"
+            self.daemon.wait_until(lambda: handshake in "".join(proxy.first_lines))  # noqa: B023
+        self.die_and_return(2)
+        proxy.refused = ""
+        for command in commands:
+            first = json.loads(self.line(command))
+            self.assertEqual(("node-2" in first["id"], first["open"]), (True, False))
+
     def test_an_open_problem_gets_a_last_line_after_a_restart_without_the_log(self) -> None:
         commands = self.follow()
         self.report(2, SWIM_KIND_CONFIRM, open_count=1)

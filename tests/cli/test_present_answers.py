@@ -44,7 +44,16 @@ class FutureTests(VizctlCase):
 
 
 class ReplacedNodeTests(VizctlCase):
+    # The replacing node then sends in the window that was open when the command connected.
+    options = ("--coalesce-ms", "500")
+
     def test_tail_has_each_event_of_a_later_node_with_the_name_once(self) -> None:
+        self.assertEqual(self.printed_by_tail(last=None), [2, 3, 4, 5, 6])
+
+    def test_so_it_has_after_the_last_events(self) -> None:
+        self.assertEqual(self.printed_by_tail(last=1), [1, 2, 3, 4, 5, 6])
+
+    def printed_by_tail(self, last: int | None) -> list[int]:
         self.patch(followed_names, "INTERVAL_S", 3_600)
         output = io.StringIO()
         publishers = {1: self.daemon.publisher(1, "db"), 2: self.daemon.publisher(2, "other")}
@@ -71,7 +80,7 @@ class ReplacedNodeTests(VizctlCase):
         async def follow() -> None:
             options = CommonOptions(url=self.url, is_json=True)
             by_name = FilterOptions(nodes=["db"], types=["Wal"], shards=[])
-            printing = asyncio.create_task(tail.print_stream(options, Subscription(state="none"), by_name))
+            printing = asyncio.create_task(tail.print_stream(options, Subscription(state="none"), by_name, last=last))
             await asyncio.to_thread(replace_node)
             printing.cancel()
 
@@ -79,7 +88,7 @@ class ReplacedNodeTests(VizctlCase):
         send(1, ms=1)
         with redirect_stdout(output):
             asyncio.run(asyncio.wait_for(follow(), TIMEOUT_S))
-        self.assertEqual(sorted(printed()), [2, 3, 4, 5, 6])
+        return sorted(printed())
 
 
 class WithoutDaemonTests(VizctlCase):

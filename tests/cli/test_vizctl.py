@@ -531,13 +531,15 @@ class RareAnswerTests(VizctlCase):
         newest = [{"gap": GAP}, window(1_050, 2, 3, 4), {"total_events": 3}]
         overlap = [window(1_000, 1), window(1_050, 2, 3, 4), {"total_events": 4}]
         stream = [BATCH | {"data": window(1_000, 1, 2, 3, 4, 5)}, BATCH | {"data": window(1_150, 6)}, ERROR]
-        daemon = ScriptedDaemon(self, stream, state=[STATE], history=[newest, overlap])
+        daemon = ScriptedDaemon(
+            self, stream, stats=[{"newest_event_ms": 900}], state=[STATE], history=[newest, overlap]
+        )
         lines, _ = self.run_with(daemon, "tail", "--last", "2", "--json", status=1)
         self.assertEqual([json.loads(line)["ts"] for line in lines], [3, 4, 5, 6])
         self.assertRegex(" ".join(daemon.targets), "/api/state.*last=2.*/ws/events.*=here.*from=1000&to=1051$")
 
     def test_tail_with_last_says_why_it_has_fewer_events(self) -> None:
-        daemon = ScriptedDaemon(self, [ERROR], state=[STATE], history=[HISTORY])
+        daemon = ScriptedDaemon(self, [ERROR], stats=[{"newest_event_ms": 900}], state=[STATE], history=[HISTORY])
         lines, _ = self.run_with(daemon, "tail", "--last", "2", "--json", status=1)
         self.assertEqual([json.loads(line) for line in lines], [{"gap": GAP}, EVENT])
 

@@ -70,6 +70,7 @@ class Proxy:
     :ivar port: the port on which it listens.
     :ivar up: the direction to the target.
     :ivar down: the direction from the target.
+    :ivar refused: as the parameter; it can be changed.
     :ivar first_lines: the first line that each connection has sent.
     """
 
@@ -82,7 +83,7 @@ class Proxy:
         """
         self._source = (source, 0) if source else None
         self.first_lines: list[str] = []
-        self._refused, self._connect_s = refused, connect_s
+        self.refused, self._connect_s = refused, connect_s
         self._released = asyncio.Event()
         self._released.set()
         self.up, self.down = Direction(), Direction()
@@ -195,7 +196,7 @@ class Proxy:
         self.first_lines.append(line)
         if self._connect_s:
             await asyncio.sleep(self._connect_s)
-        return not (self._refused and self._refused in line)
+        return not (self.refused and self.refused in line)
 
     async def _lead(self, near_reader: asyncio.StreamReader, near: asyncio.StreamWriter) -> None:
         self._led += 1

@@ -51,7 +51,7 @@ class FollowedNames:
         """No other node had one of the names in the windows before this time."""
 
     def start_at(self, from_ms: int) -> None:
-        """Note the time at which the stream begins."""
+        """Note a time at or before the start of the stream's first window with events."""
         self._complete_until_ms = from_ms
 
     async def renew(self, reached_ms: int) -> CatchUp | None:

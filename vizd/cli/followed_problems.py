@@ -6,6 +6,7 @@ An id is unique only within one log, and the start of a problem can be backdated
 problem if they have the same id, and the later one starts no later than the earlier one was seen.
 """
 
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
@@ -49,7 +50,7 @@ class _Open(NamedTuple):
 
 
 class FollowedProblems(ABC):
-    """Gives each problem a last line, and prints none that had ended before the first connection.
+    """Gives each problem a last line, and prints none that had ended before the command began to follow.
 
     :cvar NOUN: what a warning calls the problems.
     :cvar MAX_KEPT: bounds the memory for open problems, and that for ended ones. A daemon lists fewer.
@@ -61,6 +62,7 @@ class FollowedProblems(ABC):
     def __init__(self, output: Output, api: Api) -> None:
         self._output = output
         self._api = api
+        self._started_s = time.monotonic()
         self._since_ms: int | None = None
         """Problems that have ended earlier are not news; ``None`` before the first connection."""
         self._lost_ms: int | None = None
@@ -107,8 +109,11 @@ class FollowedProblems(ABC):
         self._final_ids.clear()
         if self._since_ms is None:
             self._since_ms = self._output.clock.now_ms()
-            self._lost_ms = None
-            return
+            if self._lost_ms is None:
+                return
+            # An earlier connection has ended before its first message, which has the daemon's time.
+            self._since_ms -= round((time.monotonic() - self._started_s) * 1_000)
+            self._lost_ms = self._since_ms
         from_ms = min([self._since_ms, *(known.problem.from_ms for known in self._open.values())])
         try:
             problems, answer = await self.request_problems(from_ms, list(self._open))

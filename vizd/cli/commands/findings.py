@@ -60,7 +60,7 @@ async def _follow_findings(options: CommonOptions, output: Output) -> None:
         # The answer is not used. The request only checks the address and the token before the stream is opened.
         await api.insight()
         followed = _FollowedFindings(output, api)
-        async with options.subscriber(Subscription(state="none", findings=True)) as stream:
+        async with options.subscriber(Subscription(state="none", findings=True), wait=True) as stream:
             # The events are not needed. A paused stream leaves them out, and still sends findings.
             await stream.pause()
             async for message in stream:

@@ -131,7 +131,7 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
         # The answer is not used. The request makes a wrong address or token fail at once.
         await api.incidents(only_open=True)
         followed = _FollowedIncidents(output, api)
-        async with options.subscriber(Subscription(state="none", incidents=True)) as stream:
+        async with options.subscriber(Subscription(state="none", incidents=True), wait=True) as stream:
             # The events are not needed. A paused stream leaves them out, and still sends incidents.
             await stream.pause()
             async for message in stream:

@@ -77,9 +77,10 @@ async def print_stream(
         position = None
         if last is not None:
             # The position comes first, so that no event is lost between the history and the stream.
+            stats = await api.stats()
+            printer.reached_ms = stats["newest_event_ms"] or 0
             state = await read_state_without_events(api)
             position = state["position"]
-            printer.reached_ms = state["at"]
             await last_events.print_newest(output, last, from_ms)
             sys.stdout.flush()
         elif from_ms is not None:
@@ -99,7 +100,8 @@ async def print_stream(
 class _StreamPrinter:
     """Prints the messages of the live stream, and looks up the names of the nodes that appear in them.
 
-    :ivar reached_ms: the end of the last printed window; before the first, the time at which the stream starts.
+    :ivar reached_ms: the end of the last printed window; before the first, that of the last window with events before
+        the stream. The daemon's clock can't stand for it: the open window has started earlier, and is still to come.
     """
 
     def __init__(self, output: Output, api: Api, *, fills_restarts: bool) -> None:
@@ -127,7 +129,9 @@ class _StreamPrinter:
 
     async def print_stream(self, options: CommonOptions, selected: FollowedNames, last_events: LastEvents) -> None:
         """Print the stream until the task is cancelled."""
-        subscriber = options.subscriber(selected.subscription)
+        # A position shows that the daemon has answered, and with it a later connection misses nothing.
+        has_position = selected.subscription.position is not None
+        subscriber = options.subscriber(selected.subscription, wait=has_position)
         try:
             while True:
                 if catch_up := await self._print_messages(subscriber, selected, last_events):
@@ -179,7 +183,7 @@ class _StreamPrinter:
         if self._loss_warnings is not None:
             return
         if selected.subscription.position is None:
-            self.reached_ms = connected.server_time_ms
+            self.reached_ms = connected.newest_timestamp_ms or 0
         selected.start_at(self.reached_ms)
         warning = warn_about_losses(self._output, self._api, selected, from_ms=clock.now_ms())
         self._loss_warnings = asyncio.create_task(warning)
