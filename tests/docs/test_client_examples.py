@@ -181,20 +181,31 @@ class Examples(SynchronousTestCase):
         check_incident(file)
 
     def test_publish(self) -> None:
-        self.assertEqual(self.output_of("publish.py"), ["4 of 4 events stored"])
+        self.assertEqual(self.output_of("publish.py"), ["5 of 5 events stored"])
         fsync = {"type": "Wal", "data": {"node": 11, "seg": 7, "kind": {"kind": "Fsync", "ms": 4}}}
-        batches = self.answer_of("/api/history?nodes=11")["batches"]
+        batches = self.answer_of("/api/history?nodes=11&types=wal")["batches"]
         stored = [event for batch in batches for event in batch["events"]]
         self.assertCountEqual(
             [(event["node"], event["shard"], event["event"]) for event in stored],
             [(11, shard, fsync) for shard in range(4)],
         )
-        self.assertEqual(self.output_of("publish_asyncio.py"), ["1 of 1 events stored"])
+        self.assertEqual(self.output_of("publish_asyncio.py"), ["2 of 2 events stored"])
+        self.assertEqual(self.output_of("publish.py"), ["5 of 5 events stored"])
+        statuses = self.answer_of("/api/state")["nodes"]
+        self.assertEqual({status["verdict"] for status in statuses}, {"left"})
+
+    def test_no_program_joins_real_nodes(self) -> None:
+        self.publish(elected(shard=1, leader=10))
+        for name in (name for name in PROGRAMS if name.startswith("publish")):
+            with self.running(name) as output:
+                [reason] = output.wait_for("the daemon at")
+            self.assertIn("has the log of a real cluster", reason)
+        self.assertEqual([node["node"] for node in self.answer_of("/api/coverage")["nodes"]], [10])
 
     def test_publish_twisted(self) -> None:
         """The program needs a reactor of its own, so it runs in another process."""
         with self.running("publish_twisted.py") as output:
-            output.wait_for("1 of 1 events stored")
+            output.wait_for("2 of 2 events stored")
 
     def test_a_node_loses_nothing_on_sigterm(self) -> None:
         block, _ = BLOCKS

@@ -11,6 +11,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS, ROOT
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from vizd.client.connected_nodes import request_connected_nodes
 from vizd.events.catalogue import KINDS
 from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 
@@ -57,7 +58,7 @@ class ConnectingANode(SynchronousTestCase):
         """Return the messages of the example, after the shell has expanded them."""
         [argument] = re.findall(r"grpcurl -plaintext -d ('.*?') \\\n", WRITING_A_PUBLISHER, re.DOTALL)
         data = subprocess.check_output(["/bin/sh", "-c", f"printf %s {argument}"], text=True)
-        return [json_format.Parse(line, PublishRequest()) for line in data.splitlines()]
+        return [json_format.Parse(line, PublishRequest()) for line in re.split(r"(?<=}})\n", data)]
 
     def test_the_answers_to_the_grpcurl_example_are_as_described(self) -> None:
         welcome, *acks = self.publish(self.grpcurl_requests())
@@ -69,6 +70,7 @@ class ConnectingANode(SynchronousTestCase):
 
         self.publish(self.grpcurl_requests())
         self.assertEqual([stored["event"]["type"] for stored in self.history()], ["Swim", "Swim"])
+        self.assertFalse(request_connected_nodes(f"127.0.0.1:{self.daemon.grpc_port}", None, None).has_real_nodes)
 
     def test_the_reference_lists_the_fields_of_a_publisher_in_the_stats(self) -> None:
         publisher = self.daemon.publisher()

@@ -1,4 +1,4 @@
-"""The publishers of simulated nodes: those of the simulator, and those of a replay."""
+"""The publishers of simulated nodes: those of the simulator, of a replay, and of the examples."""
 
 import logging
 import secrets
@@ -7,14 +7,16 @@ from typing import Any, TypedDict, Unpack
 
 import grpc
 
+from vizd.client.connected_nodes import ListingNotOffered, request_connected_nodes
 from vizd.client.credentials import Token
+from vizd.client.errors import DaemonError
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
 from vizd.client.tls_advice import TlsAdvice, TlsTerms
 from vizd.events.simulations import simulated_incarnation
 from vizd.events.watchers import FREE_BITS
 
-__all__ = ["SimulatedAccess", "simulated_publishers"]
+__all__ = ["SimulatedAccess", "trial_publisher", "simulated_publishers"]
 
 
 class SimulatedAccess(TypedDict, total=False):
@@ -57,3 +59,21 @@ def simulated_publishers(
         )
 
     return create_publisher
+
+
+def trial_publisher(target: str, node: int, node_name: str) -> Publisher:
+    """Return a ``Publisher`` for a made-up node, which counts as simulated. This blocks while it asks the daemon.
+
+    :raises DaemonError: the daemon has real nodes, whose verdicts the node would change; or it can't be asked.
+    """
+    try:
+        daemon_nodes = request_connected_nodes(target, token=None, credentials=None)
+    except ListingNotOffered as error:
+        raise DaemonError(str(error)) from None
+    if daemon_nodes.has_real_nodes:
+        raise DaemonError(
+            f"the daemon at {target} has the log of a real cluster, of which {node_name} would become a member:"
+            " use a daemon of its own"
+        )
+    incarnation = simulated_incarnation(secrets.randbits(FREE_BITS), is_forced=False)
+    return Publisher(target, node, node_name, incarnation=incarnation)

@@ -1,4 +1,4 @@
-//! A node that sends example events:
+//! A simulated node that sends example events, unless the daemon has real nodes:
 //! `cargo run --example node -- http://127.0.0.1:9091 NUMBER NAME EVENTS_PER_S SECONDS [KEEP]`
 //!
 //! The environment variable `VIZD_TOKEN` is the token, if the daemon requires one. `VIZD_TLS_CA` is the PEM file of
@@ -7,10 +7,13 @@
 use std::time::Duration;
 
 use norikv_vizd_publisher::wire::{
-    CacheEvt, RaftEvt, SlotHeatEvt, VizEvent, WalEvt, raft_evt, viz_event::Event, wal_evt,
+    CacheEvt, ListConnectedNodesRequest, RaftEvt, SlotHeatEvt, SwimEvt, SwimKind, VizEvent, WalEvt, raft_evt,
+    viz_event::Event, viz_ingest_service_client::VizIngestServiceClient, wal_evt,
 };
 use norikv_vizd_publisher::{Node, Publisher, Stats, now_ms};
-use tokio::time::{Instant, interval};
+use tokio::time::{Instant, interval, timeout};
+use tonic::Request;
+use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
 
 /// The `index`th event of a node. Most events are measurements.
@@ -43,6 +46,19 @@ fn endpoint(url: &str) -> Result<Endpoint, Box<dyn std::error::Error>> {
     })
 }
 
+async fn has_real_nodes(
+    endpoint: &Endpoint,
+    authorization: Option<&AsciiMetadataValue>,
+) -> Result<bool, Box<dyn std::error::Error>> {
+    let mut request = Request::new(ListConnectedNodesRequest {});
+    if let Some(authorization) = authorization {
+        request.metadata_mut().insert("authorization", authorization.clone());
+    }
+    let mut client = VizIngestServiceClient::new(endpoint.connect().await?);
+    let answer = client.list_connected_nodes(request).await?;
+    Ok(answer.get_ref().has_real_nodes)
+}
+
 fn print_changes(known: &mut Stats, now: Stats) {
     if (known.connected, known.streams, &known.last_error) != (now.connected, now.streams, &now.last_error) {
         let state = if now.connected { "connected" } else { "not connected" };
@@ -64,7 +80,14 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let token = std::env::var("VIZD_TOKEN").ok();
     let authorization = token.map(|token| format!("Bearer {token}").parse()).transpose()?;
-    let publisher = Publisher::start(endpoint(url)?, authorization, node, keep);
+    let endpoint = endpoint(url)?;
+    if timeout(Duration::from_secs(10), has_real_nodes(&endpoint, authorization.as_ref())).await?? {
+        let reason =
+            format!("the daemon at {url} has the log of a real cluster, of which {name} would become a member");
+        return Err(format!("{reason}: use a daemon of its own").into());
+    }
+    // A real node calls `Publisher::start`, with the same arguments.
+    let publisher = Publisher::start_simulated(endpoint, authorization, node, keep);
     publisher.on_rejected(|rejection| println!("{rejection}"));
     let (began, mut tick, mut known) = (Instant::now(), interval(Duration::from_millis(10)), Stats::default());
     let mut longest_emit = Duration::ZERO;
@@ -78,6 +101,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         }
         print_changes(&mut known, publisher.stats());
     }
+    // Without a leave, the end of a node is a failure.
+    let leave = Event::Swim(SwimEvt { node: number, kind: SwimKind::Leave.into() });
+    publisher.emit(VizEvent { ts_ms: now_ms(), owner_shard: None, event: Some(leave) });
     let all_stored = publisher.close(Duration::from_secs(10)).await;
     println!("{:#?}\nlongest emit: {longest_emit:?}", publisher.stats());
     if all_stored { Ok(()) } else { Err("not all was stored".into()) }

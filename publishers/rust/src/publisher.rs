@@ -43,7 +43,24 @@ impl Publisher {
         node: Node,
         max_events: usize,
     ) -> Self {
-        let shared = Arc::new(Shared::new(node, max_events));
+        Self::spawn(endpoint, authorization, Shared::new(node, fastrand::u64(..), max_events))
+    }
+
+    /// As [`start`](Self::start), for a node that is made up. It never takes the number of a real node, and the daemon
+    /// forgets it when a real cluster follows. Beside real nodes it still becomes a member of their cluster.
+    pub fn start_simulated(
+        endpoint: Endpoint,
+        authorization: Option<MetadataValue<Ascii>>,
+        node: Node,
+        max_events: usize,
+    ) -> Self {
+        // The daemon recognises a simulated node by the upper 40 bits.
+        let incarnation = u64::from_be_bytes(*b"SIMUL\0\0\0") | fastrand::u64(..1 << 24);
+        Self::spawn(endpoint, authorization, Shared::new(node, incarnation, max_events))
+    }
+
+    fn spawn(endpoint: Endpoint, authorization: Option<MetadataValue<Ascii>>, shared: Shared) -> Self {
+        let shared = Arc::new(shared);
         let (running, ended) = watch::channel(());
         let streams = stream::run(endpoint, authorization, shared.clone());
         let reports = operations::report(shared.clone());

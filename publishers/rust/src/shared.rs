@@ -35,10 +35,10 @@ struct State {
 }
 
 impl Shared {
-    pub fn new(node: Node, max_events: usize) -> Self {
+    pub fn new(node: Node, incarnation: u64, max_events: usize) -> Self {
         let (buffer, stats) = (Buffer::new(max_events), Stats::default());
         let state = Mutex::new(State { buffer, is_closed: false, report: None, stats });
-        Self { node, full: Notify::new(), counts: CountsByShard::default(), incarnation: fastrand::u64(..), state }
+        Self { node, full: Notify::new(), counts: CountsByShard::default(), incarnation, state }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
