@@ -12,7 +12,7 @@ from tests.support.log_lines import logged
 from vizd import __version__
 from vizd.eventlog.marks import PublisherId
 from vizd.events.watchers import STAND_IN, WATCHER
-from vizd.ingest import publish, publish_call
+from vizd.ingest import publish, publish_call, second_process
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
 BAD = VizEvent(compaction={"level": 256, "start": {}})
@@ -139,6 +139,7 @@ class Incarnations(ServerTests):
         self.assertEqual(self.warnings_for(), [], "it has sent no events")
         self.with_events()
         self.assertEqual(self.warnings_for(next_seq=3, acked_through=2), [])
+        self.connected(next_seq=4, acked_through=3).cut()
         self.assertEqual(self.warnings_for(incarnation=0xB), [])
 
     def test_a_watcher_may_continue_an_incarnation(self) -> None:
@@ -519,10 +520,33 @@ class Ownership(ServerTests):
         node = self.connected()
         node.stored_through(node.send(1))
 
-    def test_a_new_incarnation_replaces_and_fences_the_old_one(self) -> None:
+    def refusal_of_second_process(self) -> StatusCode:
+        second = self.node()
+        second.say_hello(incarnation=0xB)
+        return second.ended()[0]
+
+    def test_the_first_process_keeps_its_number_and_only_a_lasting_second_one_is_marked(self) -> None:
+        self.patch(second_process, "WAIT_S", 0.05)
+        first = self.connected()
+        self.assertEqual(self.refusal_of_second_process(), StatusCode.ALREADY_EXISTS)
+        first.stored_through(first.send(1))
+        self.assertEqual([mark for mark in self.daemon.marks if mark.refused], [])
+        self.patch(second_process, "CERTAIN_AFTER_S", 0.05)
+        self.assertEqual(self.refusal_of_second_process(), StatusCode.ALREADY_EXISTS)
+        first.stored_through(first.send(1))
+        refused = [mark.publisher for mark in self.daemon.marks if mark.refused]
+        self.assertEqual(refused, [PublisherId(1, "one", 0xB)])
+
+    def test_a_new_incarnation_waits_for_the_end_of_the_old_one_and_fences_it(self) -> None:
+        self.patch(second_process, "WAIT_S", PATIENCE_S)
+        self.patch(second_process, "CERTAIN_AFTER_S", PATIENCE_S)
         old = self.connected()
-        new = self.connected(incarnation=0xB)
-        self.assertEqual(old.ended()[0], StatusCode.ABORTED)
+        new = self.node()
+        with logged() as lines:
+            new.say_hello(incarnation=0xB)
+            self.daemon.until(lambda: any("waits until" in text for _, text in lines), "the new one waits")
+        old.cut()
+        self.assertEqual(new.answer().WhichOneof("message"), "welcome")
         refused = self.node()
         refused.say_hello()
         code, details = refused.ended()

@@ -229,6 +229,7 @@ class Order(RegistryTests):
         for incarnation in range(200):
             stream, marks = self.connect_and_mark(PublisherId(1, "one", incarnation), next_seq=MAX_SEQ)
             lost += [marks[-1].lost, self.take(stream, MAX_SEQ, 1, dropped=MAX_SEQ).lost]
+            self.registry.disconnect(stream)
         self.assertLess(sum(lost), 2**61)
         self.assertTrue(all(lost))
         self.assertEqual(self.registry.totals.lost, sum(lost))
@@ -321,16 +322,23 @@ class Ownership(RegistryTests):
         self.take(self.connect(), 1, 10)
         self.assertEqual(self.take(self.connect(), 1, 12), MessageAccount(10, 0))
 
-    def test_a_new_incarnation_replaces_the_old_one_which_is_marked_as_disconnected_first(self) -> None:
+    def test_a_new_incarnation_is_refused_while_the_old_one_sends(self) -> None:
+        stream = self.connect()
+        self.assertFault("ALREADY_EXISTS", "keeps this number until it ends", self.connect, PublisherId(1, "one", 0xB))
+        self.assertEqual((self.registry.streams[1], self.ended[ONE]), (stream, []))
+        self.registry.disconnect(stream)
         self.connect()
+
+    def test_a_new_incarnation_replaces_a_silent_one(self) -> None:
+        self.registry.mark_silent(self.connect())
         reborn = PublisherId(1, "one", 0xB)
         stream, marks = self.connect_and_mark(reborn)
         self.assertEqual(self.ended[ONE].codes, ["ABORTED"])
-        self.assertEqual([(mark.publisher, mark.connected) for mark in marks], [(ONE, False), (reborn, True)])
+        self.assertEqual([(mark.publisher, mark.connected) for mark in marks], [(reborn, True)])
         self.assertEqual((stream.known.stored_through, stream.known.received_through), (0, 0))
 
     def test_a_new_incarnation_fences_the_old_one_whose_hello_is_then_refused(self) -> None:
-        self.connect()
+        self.registry.mark_silent(self.connect())
         stream = self.connect(PublisherId(1, "one", 0xB))
         self.assertFault("FAILED_PRECONDITION", "two processes have the same number and name", self.connect)
         self.assertIs(self.registry.streams[1], stream, "the refused one has changed nothing")
@@ -344,7 +352,7 @@ class Ownership(RegistryTests):
 
     def test_each_new_incarnation_fences_all_earlier_ones(self) -> None:
         for incarnation in range(5):
-            self.connect(PublisherId(1, "one", incarnation))
+            self.registry.mark_silent(self.connect(PublisherId(1, "one", incarnation)))
         for incarnation in range(4):
             self.assertFault("FAILED_PRECONDITION", "replaced", self.connect, PublisherId(1, "one", incarnation))
         self.connect(PublisherId(1, "one", 4))
@@ -352,6 +360,7 @@ class Ownership(RegistryTests):
     def test_earlier_events_of_a_fenced_incarnation_are_still_stored(self) -> None:
         old = self.connect()
         self.take(old, 1, 10)
+        self.registry.mark_silent(old)
         self.connect(PublisherId(1, "one", 0xB))
         self.assertEqual(self.store(old), [])
         self.assertEqual(old.known.stored_through, 10)
@@ -657,7 +666,7 @@ class SimulatedNodeTests(RegistryTests):
     def test_a_real_node_returns_after_it_and_is_fenced_by_its_own_next_process(self) -> None:
         self.registry.disconnect(self.connect())
         self.connect(self.simulated)
-        self.connect()
+        self.registry.disconnect(self.connect())
         self.connect(replace(ONE, incarnation=0xB))
         self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
 
@@ -666,6 +675,13 @@ class SimulatedNodeTests(RegistryTests):
         self.connect(self.simulated)
         self.connect(replace(ONE, incarnation=0xB))
         self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
+
+    def test_its_next_process_replaces_it_at_once_and_it_is_marked_as_disconnected_first(self) -> None:
+        self.connect(self.simulated)
+        reborn = replace(self.simulated, incarnation=self.simulated.incarnation + 1)
+        _, marks = self.connect_and_mark(reborn)
+        expected = [(self.simulated, False), (reborn, True)]
+        self.assertEqual([(mark.publisher, mark.connected) for mark in marks], expected)
 
     def test_a_forced_one_replaces_a_real_node_for_good(self) -> None:
         self.connect()

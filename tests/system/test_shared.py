@@ -20,7 +20,16 @@ from tests.support.certificates import Authority
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.bad_network import numbered, numbers
-from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, close_of, hear, hear_events, run_to_end
+from tests.support.processes.daemon import (
+    LISTENING,
+    TIMEOUT_S,
+    Daemon,
+    Publisher,
+    close_of,
+    hear,
+    hear_events,
+    run_to_end,
+)
 from tests.support.processes.reverse_proxies import GUIDE, Balancer
 from tests.support.processes.shared_case import SharedCase
 from tests.support.tcp_proxy import Proxy
@@ -28,7 +37,7 @@ from tests.support.tokens import both_ports, token_named
 from tests.support.waiting import wait_until
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
-from vizd.eventlog.redis.scripts import CLUSTER_NAME, STREAM
+from vizd.eventlog.redis.scripts import CLUSTER_NAME, NODES, STREAM
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
 
 MIN_REPLICAS = ("min-replicas-to-write", "1")
@@ -168,6 +177,42 @@ class SameTests(SharedCase):
             two.publisher(1, "another")
         self.assertEqual(raised.exception.code(), grpc.StatusCode.ALREADY_EXISTS)
         self.assertIn("is connected as 'one'", raised.exception.details())
+
+    def test_a_second_process_waits_at_another_daemon_and_loses_no_event(self) -> None:
+        self.redis()
+        one, two = self.daemon(), self.daemon()
+        first = self.publisher(one)
+        two.wait_until(lambda: len(two.get("/api/coverage")[1]["nodes"]) == 1)
+        second = self.client(two)
+        second.emit_all(numbered(10, 10))
+        two.wait_until(lambda: "ALREADY_EXISTS" in (second.stats.last_error or ""))
+        first.send(numbered(0, 10))
+        first.wait_stored()
+        first.close()
+        self.assertTrue(second.flush(TIMEOUT_S))
+        self.assertEqual(self.stored(two), list(range(20)))
+
+        # The process that was replaced does not even interrupt the stream of its successor.
+        one.wait_for_stats(lambda stats: stats["total_events_received"] == 20)
+        with self.assertRaises(grpc.RpcError) as raised:
+            one.publisher()
+        self.assertEqual(raised.exception.code(), grpc.StatusCode.FAILED_PRECONDITION)
+        second.emit_all(numbered(20, 1))
+        self.assertTrue(second.flush(TIMEOUT_S))
+        self.assertEqual(second.stats.streams, 1)
+
+    def test_a_process_whose_end_no_daemon_could_record_does_not_lock_out_the_next(self) -> None:
+        self.redis()
+        one, two = self.daemon(), self.daemon()
+        first = self.publisher(one)
+        two.wait_until(lambda: len(two.get("/api/coverage")[1]["nodes"]) == 1)
+        # The process was about to move to a further daemon, which has claimed it.
+        self.server.ask("HSET", NODES, "1", "1000:further")
+        first.close()
+        second = Publisher(two.grpc_port, 1, "one", incarnation=100)
+        self.addCleanup(second.close)
+        second.send(numbered(0, 1))
+        second.wait_stored()
 
 
 class DownTests(SharedCase):

@@ -23,7 +23,7 @@ from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.window import WindowDraft
 from vizd.ingest.errors import CallError
-from vizd.ingest.registry import KnownPublisher, check_number_is_free
+from vizd.ingest.registry import EarlierProcessRuns, KnownPublisher, check_number_is_free
 from vizd.state.stored_publishers import StoredPublishers
 
 __all__ = ["NodeAdoption", "NodeHandover"]
@@ -60,7 +60,7 @@ class NodeHandover:
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
         """Claim the node of ``publisher``, and return what the log contains about the publishers of this node.
 
-        Fails with a ``CallError`` if another node has its number, or if Redis does not answer in time.
+        Fails with a ``CallError`` if another process has its number, or if Redis does not answer in time.
         """
         return ensureDeferred(self._claim_in_time(publisher))
 
@@ -72,9 +72,12 @@ class NodeHandover:
         return await claimed.addErrback(self._raise_timeout)
 
     async def _claim(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
-        for other in self.connected_publishers():
-            if other.node == publisher.node:
-                check_number_is_free(publisher, other)
+        try:
+            self._check_against_log(publisher)
+        except EarlierProcessRuns:
+            # A daemon that has lost its claim can't mark the end of the stream, so the log alone could refuse for ever.
+            if await self._log.nodes.is_at_other_daemon(publisher.node):
+                raise
         if self._log.nodes.claims.was_claimed(publisher.node):
             # Events that were received under the old claim must not be stored under the new one.
             self._tick()
@@ -84,6 +87,12 @@ class NodeHandover:
             # Without Redis, the daemon accepts the node as a guest, and still shows its events to its own clients.
             self._log.nodes.claims.add_guest(publisher.node)
         return list(known_publishers(self._publishers, publisher.node))
+
+    def _check_against_log(self, publisher: PublisherId) -> None:
+        """Raise a ``CallError`` if the log shows a connected publisher that this one may not replace."""
+        for other in self.connected_publishers():
+            if other.node == publisher.node:
+                check_number_is_free(publisher, other, is_fenced=self._publishers.is_fenced(publisher))
 
     @staticmethod
     def _raise_timeout(failure: Failure) -> NoReturn:

@@ -80,6 +80,11 @@ class PublisherId:
         return not is_simulated(self.incarnation) and not is_watcher(self.incarnation)
 
     @property
+    def is_node_itself(self) -> bool:
+        """Whether this is the process of a node: neither simulated, nor a watcher."""
+        return self.is_real_node and not self.is_of_watcher
+
+    @property
     def identity(self) -> Identity:
         """What all processes of this node have in common."""
         return Identity(self.node, self.name, is_simulated(self.incarnation))

@@ -24,6 +24,7 @@ from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.receiver import EventReceiver
 from vizd.ingest.refused_publishers import RefusedPublishers
 from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream, WatcherHasToWait
+from vizd.ingest.second_process import SecondProcesses
 from vizd.ingest.turns import Turns
 from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
@@ -200,6 +201,7 @@ class PublishCalls:
         self._turns = Turns(inbox)
         self._receiver = EventReceiver(registry, inbox, self._turns, now_ms)
         self._refused_publishers = RefusedPublishers()
+        self._second_processes = SecondProcesses()
         self._calls: set[PublishCall] = set()
         self._streams = _OpenStreams(self._turns)
 
@@ -294,10 +296,14 @@ class PublishCalls:
         """
         publisher = PublisherId(hello.node, hello.node_name, hello.incarnation)
         version = hello.node_version[:MAX_VERSION_CHARACTERS]
-        try:
+
+        async def take_number() -> tuple[Stream, list[PublisherMark]]:
             if self._claims is not None:
                 await self._claims.claim_node(publisher)
-            stream, marks = self._registry.connect(publisher, hello.next_seq, hello.acked_through, call.end, version)
+            return self._registry.connect(publisher, hello.next_seq, hello.acked_through, call.end, version)
+
+        try:
+            stream, marks = await self._second_processes.connect(publisher, take_number)
         except IdentityTaken as why:
             self._append_marks(self._refused_publishers.select_marks(why.mark, self._now_ms()))
             raise

@@ -3,8 +3,9 @@
 A publisher is an *incarnation*: one process of a node. It numbers its events with consecutive *seqs*. The rules are in
 ``docs/reference/grpc.md``, "Order" and "One publisher per node", and a violation raises ``CallError``.
 
-When a node restarts, its new incarnation *fences* the old one, which may then not connect again. A *watcher* is a
-process that observes a node from outside, and publishes for it while the node itself does not.
+A node's process keeps its number while it sends. When it has ended or fallen silent, the next incarnation *fences* it:
+it may then not connect again. A *watcher* is a process that observes a node from outside, and publishes for it while
+the node itself does not.
 
 The registry uses no gRPC, threads or clock. Methods that change the state of a stream return *marks*: records of the
 change, which the caller appends to the log.
@@ -22,6 +23,7 @@ __all__ = [
     "MAX_KNOWN",
     "MAX_NAME_BYTES",
     "MAX_SEQ",
+    "EarlierProcessRuns",
     "IdentityTaken",
     "KnownPublisher",
     "MessageAccount",
@@ -58,18 +60,24 @@ class IdentityTaken(CallError):
         self.mark = PublisherMark(publisher, first_seq=1, last_seq=0, refused=True)
 
 
+class EarlierProcessRuns(IdentityTaken):
+    """An earlier process with the same number and name is connected. After a restart, that lasts only a moment."""
+
+
 class WatcherHasToWait(CallError):
     """Another stream has the number of a watcher's stream. That is normal for the watcher of a standby daemon."""
 
 
-def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None:
+def check_number_is_free(publisher: PublisherId, connected: PublisherId, *, is_fenced: bool) -> None:
     """Check that a publisher may replace the one that is connected with its node number.
 
-    A node replaces its earlier process, and a watcher that has published for it. A watcher replaces only its own
-    earlier stream. A simulated node gives way to a real one, unless it is forced.
+    Each publisher replaces its own earlier stream, and a node replaces a watcher that has published for it. A simulated
+    node gives way to a real one, unless it is forced. Otherwise it replaces, and is replaced by, any node of its name.
 
+    :param is_fenced: a newer process has replaced the publisher.
     :raises CallError: the publisher is a simulated node that has to give way.
-    :raises IdentityTaken: the number is connected under another name.
+    :raises IdentityTaken: the number is connected under another name, or by the process that has replaced this one.
+    :raises EarlierProcessRuns: another process of the same node is connected.
     :raises WatcherHasToWait: the publisher is another watcher.
     """
     if connected.gives_way_to(publisher):
@@ -88,6 +96,24 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None
             " cannot use this number: give each node its own number",
             publisher,
         )
+    if publisher != connected and publisher.is_node_itself and connected.is_node_itself:
+        if is_fenced:
+            raise _fenced_error(publisher)
+        raise EarlierProcessRuns(
+            "ALREADY_EXISTS",
+            f"another process is connected as node {publisher.node}, {publisher.name!r}, and keeps this number until"
+            " it ends or falls silent: stop one of the two, or give each node its own number",
+            publisher,
+        )
+
+
+def _fenced_error(publisher: PublisherId) -> IdentityTaken:
+    return IdentityTaken(
+        "FAILED_PRECONDITION",
+        f"incarnation {publisher.incarnation:#018x} of {publisher.name!r} was replaced by a newer process:"
+        " two processes have the same number and name, or Hello.incarnation was not chosen anew at the start",
+        publisher,
+    )
 
 
 def _check_name(name: str) -> None:
@@ -288,9 +314,11 @@ class Registry:
         _check_range("Hello.next_seq", next_seq, "the seq of the next event; the first of an incarnation is 1")
         _check_range("Hello.acked_through", acked_through, "the highest seq that was acked; 0 if none was")
         previous = self.streams.get(publisher.node)
+        is_fenced = self._is_fenced(publisher)
         if previous and not previous.silent:
-            check_number_is_free(publisher, previous.known.publisher)
-        self._check_not_fenced(publisher)
+            check_number_is_free(publisher, previous.known.publisher, is_fenced=is_fenced)
+        if is_fenced:
+            raise _fenced_error(publisher)
 
         marks = self._replace_stream(publisher, previous)
         known = self._find_or_add_publisher(publisher, acked_through)
@@ -306,16 +334,10 @@ class Registry:
         marks.append(self._mark(known, lost=lost, version=version))
         return stream, marks
 
-    def _check_not_fenced(self, publisher: PublisherId) -> None:
+    def _is_fenced(self, publisher: PublisherId) -> bool:
         known = self._known.by_id.get(publisher)
         # A watcher may publish for a node again after the node has replaced it.
-        if known and known.fenced and not publisher.is_of_watcher:
-            raise IdentityTaken(
-                "FAILED_PRECONDITION",
-                f"incarnation {publisher.incarnation:#018x} of {publisher.name!r} was replaced by a newer process:"
-                " two processes have the same number and name, or Hello.incarnation was not chosen anew at the start",
-                publisher,
-            )
+        return known is not None and known.fenced and not publisher.is_of_watcher
 
     def _find_or_add_publisher(self, publisher: PublisherId, acked_through: int) -> KnownPublisher:
         """Return what is known about an incarnation, and note whether it has to send its state again."""

@@ -65,6 +65,11 @@ class StoredPublishers:
         """Return the publishers whose streams are open, and that no newer process has replaced."""
         return [publisher for publisher, stored in self if stored.connected and not stored.fenced]
 
+    def is_fenced(self, publisher: PublisherId) -> bool:
+        """Return whether a newer process of the same node has replaced this one."""
+        stored = self._known.get(publisher)
+        return stored is not None and stored.fenced
+
     def real_nodes(self) -> set[int]:
         """Return the numbers under which real nodes, or watchers in their names, have published."""
         return {publisher.node for publisher in self._known if publisher.is_real_node}

@@ -238,7 +238,7 @@ def close_of(ws: ClientConnection) -> tuple[list[Any], int, str]:
 class Publisher:
     """A node that sends the given events, and heartbeats as a real one does."""
 
-    def __init__(self, port: int, node: int, name: str) -> None:
+    def __init__(self, port: int, node: int, name: str, incarnation: int = 99) -> None:
         self._channel = grpc.insecure_channel(f"127.0.0.1:{port}")
         self._requests: list[PublishRequest | None] = []
         self._more = threading.Condition()
@@ -248,7 +248,7 @@ class Publisher:
             response_deserializer=PublishResponse.FromString,
         )
         self.seq = 0
-        self._put(PublishRequest(hello=Hello(node=node, node_name=name, incarnation=99, next_seq=1)))
+        self._put(PublishRequest(hello=Hello(node=node, node_name=name, incarnation=incarnation, next_seq=1)))
         self._call = publish(self._iterate(), timeout=10 * TIMEOUT_S)
         self._responses: Iterator[PublishResponse] = iter(self._call)
         self.welcome = next(self._responses).welcome

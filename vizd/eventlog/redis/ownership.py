@@ -79,6 +79,12 @@ GUEST = Claim(token=0, seq=2**63)
 """The claim of a guest, which Redis has not issued. Its seq is so high that no window of another daemon ends it."""
 
 
+def _origin_in(stored_claim: bytes | None) -> str:
+    """Return the name of the daemon in a claim as Redis has it; empty if there is none."""
+    _token, _, origin = (stored_claim or b"").decode().partition(":")
+    return origin
+
+
 class Claims:
     """The claims of this daemon."""
 
@@ -310,6 +316,19 @@ class NodeTakeover:
         self.claims.add_claim(node, Claim(token, seq))
         await self._wait_for_seq(seq)
 
+    async def is_at_other_daemon(self, node: int) -> bool:
+        """Return whether another daemon has the node's claim, and is the one to which the log shows it connected.
+
+        Without Redis this is false. The node then becomes a guest, which takes nothing from any daemon.
+        """
+        try:
+            [claim] = await self._connection().call("HMGET", NODES, node)
+        except RedisError:
+            return False
+        origin = _origin_in(claim)
+        # The daemon of a node is not known at once after this daemon's start.
+        return origin not in ("", self._origin) and self.owners.origin_of(node) in (origin, None)
+
     async def adopt_orphans(self) -> list[PublisherId]:
         """Take over the nodes of silent daemons. Return them, so that the caller marks them as disconnected.
 
@@ -349,10 +368,7 @@ class NodeTakeover:
         claims = await self._connection().call("HMGET", NODES, *nodes)
         for publisher, claim in zip(unknown, claims, strict=True):
             # A node without a claim gets a daemon without a name. That one is silent, so the node is adopted.
-            origin = ""
-            if claim is not None:
-                _token, _, origin = claim.decode().partition(":")
-            self.owners.add_owner(publisher, origin)
+            self.owners.add_owner(publisher, _origin_in(claim))
 
     async def _run_script(self, script: str, *arguments: str | int) -> Any:
         return await self._connection().run_script(script, [LOG, NODES], [self._epoch.hex(), self._origin, *arguments])

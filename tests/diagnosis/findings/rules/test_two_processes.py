@@ -27,7 +27,7 @@ class TwoProcessesTests(RuleTests):
         self.happen([], refused())
         finding = self.one()
         self.assertEqual((finding.severity, finding.subject), ("warning", {"node": 2, "name": "node-2"}))
-        self.assertEqual(finding.detail, "Two processes publish as node-2; the older one was refused.")
+        self.assertEqual(finding.detail, "Two processes publish as node-2; one of them was refused.")
         self.assertEqual((finding.first_ms, finding.conclusive), (START_MS + 150, True))
         self.assertEqual([position.end_ms for position in finding.positions], [START_MS + 150])
         self.wait(89_900)

@@ -35,8 +35,8 @@ class TwoProcesses(Rule):
         check="Look for the refused process in the daemon's log output around {since}.",
     )
     opens_when = (
-        "The daemon has refused a process, because a node with the same number and another name is connected, or"
-        " because a newer process has the same number and name."
+        "The daemon has refused a process, because another one has its number. If that one is older and has the same"
+        " name, only a refusal after 10 s counts, since it may be a restart."
     )
     closes_when = "No process is refused for `quiet_s`."
     limitations = "The rule does not know which of the two processes is the right one."
@@ -57,9 +57,8 @@ class TwoProcesses(Rule):
         node = mark.publisher.node
         name = mark.publisher.name
         owner_name = self.cluster.node_name(node)
-        # With the same name, a process is only refused after a newer one has replaced it.
         if owner_name is None or owner_name == name:
-            detail = f"Two processes publish as {name}; the older one was refused."
+            detail = f"Two processes publish as {name}; one of them was refused."
         else:
             detail = (
                 f"{name} was refused: node number {node} belongs to {owner_name}, and each node needs its own number."
