@@ -22,7 +22,7 @@ from vizd import __version__
 from vizd.access.reloader import Reloader
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, Option
-from vizd.config.start_checks import directory_warnings, start_problem
+from vizd.config.start_checks import directory_warnings, receiver_severities, start_problem
 from vizd.config.unknown_options import unknown_option_hint
 from vizd.daemon.garbage_collection import GarbageCollection
 from vizd.daemon.process_end import STOP_LIMIT_S, exit_after
@@ -159,6 +159,8 @@ def _report_check_and_exit(config: Config) -> NoReturn:
     problem = start_problem(config)
     if problem is not None:
         raise SystemExit(f"vizd: {problem}")
+    for text in receiver_severities(config):
+        print(f"vizd: {text}")  # noqa: T201
     print("vizd: the configuration is valid")  # noqa: T201
     raise SystemExit(0)
 

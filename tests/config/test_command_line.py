@@ -58,12 +58,28 @@ class CommandLineTests(SynchronousTestCase):
     def test_files_of_receivers_add_up_and_a_url_counts_once(self) -> None:
         Path("one").write_text("json://a.example/")
         Path("two").write_text("json://b.example/\njson://a.example/")
-        receivers = read_all_receivers(parsed("--notify-file=one", "--notify-file=two", "--demo").notify_file)
+        receivers = read_all_receivers(
+            parsed("--notify-file=one", "--notify-file=two", "--demo").notify_file, "critical"
+        )
         self.assertEqual(list(map(str, receivers)), ["line 1 of file 1 (JSON)", "line 1 of file 2 (JSON)"])
+
+    def test_a_url_in_several_files_has_its_lowest_severity(self) -> None:
+        Path("one").write_text("json://a.example/\ncritical = json://b.example/")
+        Path("two").write_text("info = json://a.example/\njson://b.example/")
+        receivers = read_all_receivers([Path("one"), Path("two")], default_severity="warning")
+        self.assertEqual([receiver.severity for receiver in receivers], ["info", None])
+
+    def test_notifications_with_redis_need_a_directory(self) -> None:
+        Path("one").write_text("json://a.example/")
+        options = {"redis-url": "redis://localhost"}
+        error = self.assertRaises(ConfigError, Config.read, options, {"VIZD_NOTIFY_FILE": "one"})
+        self.assertRegex(str(error), "needs --default-data-dir.*in a container, that must be a volume")
+        config = Config.read(options | {"default-data-dir": "data"}, {"VIZD_NOTIFY_FILE": "one"})
+        self.assertIsNone(config.data_dir)
 
     def test_notifications_need_a_stored_log_or_a_demo(self) -> None:
         Path("one").write_text("json://a.example/")
-        for option in "--data-dir=data", "--default-data-dir=data", "--redis-url=redis://localhost", "--demo":
+        for option in "--data-dir=data", "--default-data-dir=data", "--demo":
             self.assertEqual(len(parsed("--notify-file=one", option).notify_file), 1)
         for options, environment in ({}, {}), ({"default-data-dir": "data"}, {"VIZD_DATA_DIR": ""}):
             error = self.assertRaises(ConfigError, Config.read, options, environment | {"VIZD_NOTIFY_FILE": "one"})

@@ -122,7 +122,7 @@ def record_outages(folder: Path) -> dict[str, Any]:
         options = notify_options(place / "receivers", [confirming, failing])
         options.append(f"--watch={','.join(map(str, watched))}")
         on_disk = start(f"--data-dir={directory}", *options)
-        in_redis = start(f"--redis-url={server.url}", *options)
+        in_redis = start(f"--redis-url={server.url}", f"--default-data-dir={place / 'alerts'}", *options)
         daemons = (on_disk, in_redis)
 
         for daemon in daemons:

@@ -278,6 +278,7 @@ class OutagesTests(SynchronousTestCase):
             load_redis(server, self.with_receivers(commands, folder, confirming, failing))
             refuse_windows(server)
             # This daemon has the clock of Redis, by which a reminder of the recorded outage is overdue.
+            options = [*options, f"--default-data-dir={Path(self.mktemp()).absolute()}"]
             daemon = self.daemon(f"--redis-url={server.url}", "--notify-repeat-hours=0", *options)
             knows_outage = folder.parent.name != VERSION_WITH_UNSENT_OUTAGE
             self.check_log(daemon, expected(folder)["redis_log"], confirming, failing, knows_outage=knows_outage)

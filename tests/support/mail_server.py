@@ -28,7 +28,8 @@ class MailSession(socketserver.StreamRequestHandler):
             if command == b"RCPT":
                 name = line.decode().partition("<")[2].partition("@")[0]
                 if name in self.server.refused:
-                    answer = b"550 unknown"
+                    self.server.refusals.append(name)
+                    answer = b"%d refused" % self.server.refused[name]
                 else:
                     recipients.append(name)
             if command == b"DATA":
@@ -47,7 +48,8 @@ class MailServer(socketserver.ThreadingTCPServer):
     :ivar mail_count: the mails that it has received, whether or not it has confirmed them.
     :ivar before_confirming: is called for each of them, and can delay the answer.
     :ivar recipients: those of all these mails. Each is the part of its address before the ``@``.
-    :ivar refused: the recipients that it refuses.
+    :ivar refused: the code for each recipient that it refuses.
+    :ivar refusals: the recipient of each refusal so far.
     """
 
     daemon_threads = True
@@ -58,7 +60,8 @@ class MailServer(socketserver.ThreadingTCPServer):
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.mail_count = 0
         self.recipients: list[str] = []
-        self.refused = {"gone"}
+        self.refused = {"gone": 550}
+        self.refusals: list[str] = []
         self.before_confirming: Callable[[], object] = lambda: None
         self.port = self.server_address[1]
         self.address = f"127.0.0.1:{self.port}"

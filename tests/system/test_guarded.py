@@ -51,17 +51,19 @@ class GuardedTests(SynchronousTestCase):
             "trusted-proxies": "10.0.0.1", "replication-factor": "3",
             "notify-file": str(thresholds.with_name("urls")), "cluster-name": "a", "public-url": "https://a.example",
             "heartbeat-url": "http://127.0.0.1:7/not-contacted",
+            "default-data-dir": str(thresholds.with_name("data")),
             "incident-dir": str(thresholds.with_name("incidents")),
             "redis-url": "rediss://not-contacted:7", "redis-ca": self.options["tls-client-ca"],
             "redis-cert": self.options["tls-cert"], "redis-key": self.options["tls-key"],
         }  # fmt: skip
         # These cannot be combined with --tls-client-ca and --redis-url.
-        self.assertEqual(
-            set(given), {option.name for option in OPTIONS} - {"demo-file", "data-dir", "default-data-dir", "watch"}
-        )
+        self.assertEqual(set(given), {option.name for option in OPTIONS} - {"demo-file", "data-dir", "watch"})
+        severity = "vizd: --notify-file: line 1 (JSON) has the severity critical, from --notify-severity\n"
         flags = {option.name for option in OPTIONS if option.is_flag}
         ended = run_to_end("--check", *(f"--{name}" if name in flags else f"--{name}={given[name]}" for name in given))
-        self.assertEqual((ended.returncode, ended.stdout), (0, "vizd: the configuration is valid\n"), ended.stderr)
+        self.assertEqual(
+            (ended.returncode, ended.stdout), (0, f"{severity}vizd: the configuration is valid\n"), ended.stderr
+        )
 
     def test_sigterm_drains_encrypted_clients_and_publishers_in_time(self) -> None:
         daemon = Daemon("--coalesce-ms", "10", *self.arguments())

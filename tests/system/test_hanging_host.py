@@ -66,6 +66,7 @@ class FileAccessTests(Case):
         self.redis(tls=self.authority.signed("127.0.0.1"))
         client_cert, client_key = self.authority.signed("vizd")
         in_redis = [f"--redis-url={self.server.url}", f"--redis-cert={client_cert}", f"--redis-key={client_key}"]
+        in_redis.append(f"--default-data-dir={self.place / 'alerts'}")
         for name, log_options in {"disk": [f"--data-dir={self.place / 'data'}"], "redis": in_redis}.items():
             folder = self.place / name
             folder.mkdir()

@@ -1,4 +1,4 @@
-"""Reads token files and certificates again while the daemon runs.
+"""Reads the files of tokens, certificates and receivers again while the daemon runs.
 
 Each has a thread of its own. So a file system that hangs stops neither the daemon nor the reloading of other files.
 """
@@ -38,6 +38,10 @@ class Reloadable(ABC):
     @abstractmethod
     def reload(self) -> None:
         """Use what the file contains now. If that is not possible, keep the previous content, and log why."""
+
+    def problem(self) -> str | None:
+        """Return a clause for ``/health`` if the file can't be used as it is now. It has no path and no secret."""
+        return None
 
 
 class Reloader(TimerService):

@@ -288,7 +288,7 @@ OPTIONS = (
         "notify-severity",
         parsers.one_of("critical", "warning", "info", synonyms={"warn": "warning"}),
         default="critical",
-        help="lowest severity of an incident that is sent: critical, warning or info",
+        help="lowest severity that is sent to a receiver without its own: critical, warning or info",
     ),
     Option(
         "notify-repeat-hours",
@@ -533,6 +533,11 @@ def _check_storage(config: Config) -> None:
             "--notify-file needs a stored log, or a restart would forget a dead node and never close its alert:"
             " add --data-dir DIRECTORY or --redis-url URL"
         )
+    if config.notify_file and config.redis_url and config.default_data_dir is None:
+        raise ConfigError(
+            "--notify-file with Redis needs --default-data-dir, or a restart would never close an alert about Redis:"
+            " give each daemon its own --default-data-dir DIRECTORY; in a container, that must be a volume"
+        )
     redis_has_tls = config.redis_url is not None and config.redis_url.is_tls
     for option, path in (("--redis-ca", config.redis_ca), ("--redis-cert", config.redis_cert)):
         if path and not redis_has_tls:
@@ -650,6 +655,6 @@ def _receiver_warnings(config: Config) -> Iterator[str]:
         return
     from vizd.diagnosis.notify.receivers_file import read_all_receivers
 
-    for receiver in read_all_receivers(config.notify_file):
+    for receiver in read_all_receivers(config.notify_file, default_severity=config.notify_severity):
         if receiver.warning:
             yield f"--notify-file: {receiver.warning}"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from vizd.config.options import Config
 
-__all__ = ["directory_warnings", "start_problem"]
+__all__ = ["directory_warnings", "receiver_severities", "start_problem"]
 
 
 def start_problem(config: Config) -> str | None:
@@ -31,10 +31,24 @@ def start_problem(config: Config) -> str | None:
 
 def directory_warnings(config: Config) -> Iterator[str]:
     """Yield a line for each directory that this user can't write. The daemon may run as another one."""
-    for option, path in _written_directories(config):
+    directories = list(_written_directories(config))
+    if config.redis_url and config.notify_file and config.default_data_dir:
+        directories.append(("--default-data-dir", config.default_data_dir))
+    for option, path in directories:
         existing = _nearest_existing(path)
         if existing.is_dir() and not os.access(existing, os.W_OK | os.X_OK):
             yield f"{option}: this user cannot create files in {existing}; the daemon has to write {path}"
+
+
+def receiver_severities(config: Config) -> Iterator[str]:
+    """Yield a line for each receiver of notifications, with the lowest severity that it gets."""
+    if config.notify_file is None:
+        return
+    from vizd.diagnosis.notify.receivers_file import read_all_receivers
+
+    for receiver in read_all_receivers(config.notify_file, default_severity=config.notify_severity):
+        severity = receiver.severity or f"{config.notify_severity}, from --notify-severity"
+        yield f"--notify-file: {receiver} has the severity {severity}"
 
 
 def _written_directories(config: Config) -> Iterator[tuple[str, Path]]:

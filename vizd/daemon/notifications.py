@@ -92,7 +92,7 @@ def create_notifier(
     )
     return Notifier(
         settings,
-        context.credentials.receivers,
+        lambda: context.credentials.receivers,
         folds,
         staleness=lambda: staleness.current,
         store=store,

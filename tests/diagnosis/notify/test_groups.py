@@ -4,6 +4,7 @@ from collections import Counter
 from pathlib import Path
 
 from twisted.internet.defer import ensureDeferred
+from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
@@ -37,9 +38,10 @@ class MailTests(SynchronousTestCase):
     def start(self, recipients: str) -> Notifier:
         path = Path(self.mktemp())
         path.write_text(f"mailto://{self.mail.address}?from=vizd@b.example&{recipients}")
+        receivers = read_receivers(path)
         notifier = Notifier(
             Settings(),
-            read_receivers(path),
+            lambda: receivers,
             self.cluster.folds,
             staleness=lambda: None,
             store=self.store,
@@ -68,7 +70,7 @@ class MailTests(SynchronousTestCase):
 
     def test_only_the_refused_recipients_are_tried_again_also_after_a_restart(self) -> None:
         recipients = "to=anna@b.example&cc=bob@b.example&bcc=gone@b.example"
-        self.mail.refused.add("bob")
+        self.mail.refused = {"bob": 450, "gone": 450}
         notifier = self.start(recipients)
         self.kill()
         self.assertEqual(self.mails(10), {"anna": 1})
@@ -76,7 +78,7 @@ class MailTests(SynchronousTestCase):
         self.clock.run(3)
         self.assertNotRegex(self.successResultOf(ensureDeferred(self.store.load())), rb"anna|bob|gone|b\.example")
         self.start(recipients)
-        self.mail.refused.remove("bob")
+        del self.mail.refused["bob"]
         self.assertEqual(self.mails(15), {"bob": 1})
         self.mail.refused.clear()
         self.assertEqual(self.mails(30), {"gone": 1})
@@ -89,7 +91,43 @@ class MailTests(SynchronousTestCase):
         self.assertEqual(self.mails(4), {"anna": 1})
         self.assertEqual((notifier.problem(), self.store.release_count), (None, 0))
 
+    def test_an_address_that_no_longer_exists_is_tried_once_for_each_message(self) -> None:
+        notifier = self.start("to=anna@b.example,bob@b.example&cc=gone@b.example")
+        self.kill()
+        with capturedLogs() as events:
+            self.assertEqual(self.mails(60), {"anna": 1, "bob": 1})
+        self.assertIn("refused an address with code 550", "".join(map(formatEvent, events)))
+        self.cluster.kill(3)
+        self.assertEqual(self.mails(60), {"anna": 1, "bob": 1})
+        self.assertEqual((self.mail.refusals, notifier.counts["1", "E-Mail", "failed"]), (["gone"] * 2, 2))
+
+    def test_only_the_temporary_one_of_two_refusals_is_tried_again(self) -> None:
+        self.mail.refused["bob"] = 450
+        self.start("to=gone@b.example,anna@b.example,bob@b.example")
+        self.kill()
+        self.assertEqual(self.mails(10), {"anna": 1})
+        del self.mail.refused["bob"]
+        self.assertEqual((self.mails(60), self.mail.refusals.count("gone")), ({"bob": 1}, 1))
+
+    def test_a_temporary_refusal_that_becomes_permanent_ends_the_attempts(self) -> None:
+        self.mail.refused["gone"] = 450
+        self.start("to=gone@b.example,anna@b.example")
+        self.kill()
+        self.mails(10)
+        self.mail.refused["gone"] = 550
+        self.mail.refusals.clear()
+        self.assertEqual((self.mails(120), self.mail.refusals), ({}, ["gone"]))
+
+    def test_a_message_that_no_address_has_accepted_is_tried_again(self) -> None:
+        self.mail.refused = {"anna": 554, "bob": 554}
+        self.start("to=anna@b.example,bob@b.example")
+        self.kill()
+        self.mails(10)
+        self.mail.refused.clear()
+        self.assertEqual(self.mails(20), {"anna": 1, "bob": 1})
+
     def test_a_message_counts_as_sent_when_all_have_it(self) -> None:
+        self.mail.refused["gone"] = 450
         notifier = self.start("to=gone@b.example,anna@b.example")
         self.kill()
         self.mails(10)
@@ -103,7 +141,7 @@ class MailTests(SynchronousTestCase):
         notifier = self.start("to=gone@b.example,anna@b.example")
         self.kill()
         self.mails(10)
-        self.mail.refused.add("anna")
+        self.mail.refused["anna"] = 550
         self.cluster.kill(3)
         self.mails(10)
         self.assertEqual(notifier.problem(), "no receiver accepts notifications")

@@ -84,7 +84,7 @@ class NotifierTests(SynchronousTestCase):
     def start(self, store: Store | None = None) -> Notifier:
         notifier = Notifier(
             Settings(repeat_s=4 * 3_600),
-            self.receivers,
+            lambda: self.receivers,
             self.cluster.folds,
             staleness=self.staleness,
             store=store or MemoryStore(),

@@ -160,7 +160,7 @@ class Night:
             settings=Settings(repeat_s=600),
             source=surroundings,
             store=store,
-            receivers=RECEIVERS,
+            receivers=lambda: RECEIVERS,
             transport=surroundings,
             clocks=Clocks(self.clock, self.clock.seconds, lambda: round(self.clock.seconds() * 1_000)),
             on_start=lambda schedule: None,

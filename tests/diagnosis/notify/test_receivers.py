@@ -64,6 +64,31 @@ class ReceiverTests(SynchronousTestCase):
         ):
             self.assertIn(error, self.error(*lines))
 
+    def test_a_severity_is_no_part_of_its_urls(self) -> None:
+        urls = [f"json://a/{number}?+x=warning" for number in range(6)]
+        path = self.file(
+            f"warning = {urls[0]}", f"INFO={urls[1]} # chat", f"\tCritical\t= {urls[2]}, {urls[3]}", urls[4],
+            f"warning ={urls[5]}",
+        )  # fmt: skip
+        receivers = read_receivers(path)
+        severities = ["warning", "info", "critical", "critical", None, "warning"]
+        self.assertEqual([each.severity for each in receivers], severities)
+        self.assertEqual([each.key for each in receivers], [Receiver(url, 1, "").key for url in urls])
+
+    def test_a_mistake_in_a_severity_is_named(self) -> None:
+        url = f"json://a/{SECRET}"
+        for line, error in (
+            *((f"{tag} = {url}", "info, warning and critical") for tag in ("warn", "info, warning", SECRET, "")),
+            (f"warning = # {url}", "a severity but no URL"),
+            (f"warning: {url}", "no = after its severity"),
+            (f"[Warning] {url}", "no = after its severity"),
+            (f"warning={url},critical={url}2", "give each severity its own line"),
+            (f'warning = "{url}"', "in quotes"),
+            (f"warning = {SLACK} #dev", "looks like a channel"),
+        ):
+            self.assertRegex(self.error("# On call", line), f"^line 2 has .*{error}")
+        self.assertIn("line 2 repeats line 1", self.error(url, f"warning = {url}"))
+
     def test_a_url_that_would_not_do_its_job_is_an_error(self) -> None:
         mail = f"mailtos://user:{SECRET}@example.com"
         for url, error in (
@@ -286,12 +311,13 @@ class ReceiverTests(SynchronousTestCase):
     def test_notify_test_reports_each_receiver(self) -> None:
         good = self.webhook()
         bad = self.webhook(403)
-        path = self.file("# On call", bad.url, good.url)
+        path = self.file("# On call", bad.url, f"Warning={good.url}")
         done = preloaded.run("vizctl", "notify-test", str(path), environment=environment(), timeout=TIMEOUT_S)
-        self.assertEqual(
-            (done.returncode, done.stdout, done.stderr),
-            (1, "line 2 (JSON): failed: it answered with HTTP status 403\nline 3 (JSON): sent\n", ""),
-        )
+        expected = [
+            "line 2 (JSON): failed: it answered with HTTP status 403 [severity: that of --notify-severity]",
+            "line 3 (JSON): sent [severity: warning]",
+        ]
+        self.assertEqual((done.returncode, done.stdout.splitlines(), done.stderr), (1, expected, ""))
         self.assertEqual(good.titles(1), ["TEST: norikv-vizd can reach you."])
         self.assertEqual(len(good.posts[0]["title"] + good.posts[0]["message"]), 950)
         self.assertEqual(good.posts[0]["vizd"]["id"], "test")

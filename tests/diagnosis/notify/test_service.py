@@ -38,6 +38,11 @@ class NotifierTests(SharedCase):
             "--incident-end-s=1",
         ]
 
+    def daemon(self, *options: str, **extra: str) -> Daemon:
+        if not any(option.startswith("--default-data-dir") for option in options):
+            options = (*options, f"--default-data-dir={Path(self.mktemp()).absolute()}")
+        return super().daemon(*options, **extra)
+
     def alone(self, *options: str, prelude: str = "") -> Daemon:
         daemon = Daemon(*options, prelude=prelude)
         self.addCleanup(daemon.kill)
@@ -154,11 +159,13 @@ class NotifierTests(SharedCase):
         done = run_to_end("--check", f"--notify-file=json://127.0.0.1/{SECRET}")
         self.assertRegex(done.stderr, r"\Avizd: --notify-file: its value is wrong: it can't be read [^/]*\Z")
 
-    def test_check_warns_about_a_url_that_is_probably_a_mistake(self) -> None:
+    def test_check_shows_the_severities_and_warns_about_a_url_that_is_probably_a_mistake(self) -> None:
         path = Path(self.mktemp()).absolute()
-        path.write_text("mailto://127.0.0.1:9?from=vizd@b.example")
+        path.write_text("mailto://127.0.0.1:9?from=vizd@b.example\ninfo = json://127.0.0.1:9")
         done = run_to_end("--check", f"--notify-file={path}", f"--data-dir={path}.data")
         self.assertEqual(done.returncode, 0)
+        self.assertIn("line 1 (E-Mail) has the severity critical, from --notify-severity\n", done.stdout)
+        self.assertIn("line 2 (JSON) has the severity info\n", done.stdout)
         self.assertIn("warning: --notify-file: line 1 (E-Mail) has no recipient", done.stderr)
 
     def test_apprise_is_only_loaded_with_a_file(self) -> None:

@@ -24,7 +24,7 @@ _FILLER = " This sentence is repeated to test the length of the longest message.
 def notify_test(options: CommonOptions, file: str) -> None:
     """Send a sample notification to each URL in FILE, the daemon's --notify-file.
 
-    It is sent from this machine, and needs no daemon. A pager rings.
+    It is sent from this machine, and needs no daemon. Each URL gets it, whatever its severity. A pager rings.
     """
     # Imported here because Apprise is slow to load.
     from vizd.diagnosis.notify.message import MAX_MESSAGE_CHARACTERS, sample_message
@@ -50,10 +50,10 @@ def notify_test(options: CommonOptions, file: str) -> None:
         if error_text is not None:
             has_failed = True
         if output.is_json:
-            output.print_json({"line": receiver.line, "service": receiver.service, "error": error_text})
-        elif error_text is None:
-            click.echo(f"{receiver}: sent")
+            fields = {"line": receiver.line, "service": receiver.service, "severity": receiver.severity}
+            output.print_json(fields | {"error": error_text})
         else:
-            click.echo(f"{receiver}: failed: {error_text}")
+            result = "sent" if error_text is None else f"failed: {error_text}"
+            click.echo(f"{receiver}: {result} [severity: {receiver.severity or 'that of --notify-severity'}]")
     if has_failed:
         sys.exit(1)

@@ -17,7 +17,8 @@ These modules send the messages.
 - ``transport`` takes the messages of the dispatchers, and counts the results.
 - ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
   ``state_v1`` converts its first format.
-- ``receivers`` and ``plugins`` send one message with Apprise. ``receivers_file`` reads their URLs.
+- ``receivers`` and ``plugins`` send one message with Apprise.
+- ``receivers_file`` reads their URLs. ``receivers_line`` splits a line of it, and ``line_checks`` finds its mistakes.
 - ``attempt`` and ``connection_errors`` find out why a message has failed.
 
 Three more modules report problems of the daemon itself: ``stale_alarm``, ``certificate_alarm`` and ``heartbeat``.

@@ -13,7 +13,7 @@ import socket
 import sys
 import threading
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -24,7 +24,7 @@ import requests
 from urllib3.exceptions import InvalidHeader
 from urllib3.util import Retry, connection
 
-from vizd.diagnosis.notify.audience import RecipientTracker
+from vizd.diagnosis.notify.audience import NO_REFUSAL, RecipientTracker, Refusal
 from vizd.diagnosis.notify.connection_errors import causes_of, describe_connection_error
 
 __all__ = ["HAND_OVER_FAILURES", "Attempt", "observe_attempt", "watch_libraries"]
@@ -32,6 +32,7 @@ __all__ = ["HAND_OVER_FAILURES", "Attempt", "observe_attempt", "watch_libraries"
 HAND_OVER_FAILURES = 3
 """After so many failures in a row at one receiver, another daemon may take over: the fault can be on this host."""
 
+_PERMANENT_MAIL_CODES = range(500, 600)
 _LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
 """Apprise, and the libraries that it sends with. Their log lines and warnings can contain a URL."""
 
@@ -58,6 +59,7 @@ class Attempt:
     :ivar retry_after_s: the pause that the server has asked for.
     :ivar is_unreachable: the server has not accepted the TCP connection in time.
     :ivar accepted: if it has failed, the digests of the recipients that have accepted it.
+    :ivar refusal: the mail addresses that were refused permanently.
     """
 
     error: str | None = None
@@ -65,6 +67,7 @@ class Attempt:
     retry_after_s: float = 0
     is_unreachable: bool = False
     accepted: frozenset[str] = frozenset()
+    refusal: Refusal = NO_REFUSAL
 
     @property
     def has_arrived(self) -> bool:
@@ -111,6 +114,7 @@ def observe_attempt(
         _current.attempt = None
     attempt.error = attempt.error or "it did not accept the message"
     attempt.accepted = frozenset(recipients.accepted)
+    attempt.refusal = recipients.refusal
     attempt.is_partly_sent = bool(recipients.accepted) or recipients.has_sent_piece
     return attempt
 
@@ -223,14 +227,26 @@ def _send_mail_observed(
     if getattr(_current, "attempt", None) is None:
         return _send_mail(self, sender, addresses, *arguments, **options)
     recipients: RecipientTracker = _current.recipients
-    included = [address for address in addresses if recipients.includes(address)]
+    # An address of ``cc`` is in each transaction, and a server may ban a client for repeated refusals.
+    included = [address for address in addresses if recipients.includes(address) and not recipients.is_refused(address)]
     if not included:
         return {}
-    refused = _send_mail(self, sender, included, *arguments, **options)
+    try:
+        refused = _send_mail(self, sender, included, *arguments, **options)
+    except smtplib.SMTPRecipientsRefused as error:
+        _note_refusals(error.recipients, recipients)
+        raise
+    _note_refusals(refused, recipients)
     for address in included:
         if address not in refused:
             recipients.note_accepted(address)
     return refused
+
+
+def _note_refusals(answers: Mapping[str, tuple[int, bytes]], recipients: RecipientTracker) -> None:
+    for address, (code, _) in answers.items():
+        if code in _PERMANENT_MAIL_CODES:
+            recipients.note_refused(address)
 
 
 def _is_lost_in_redirect(request: requests.PreparedRequest, final_response: requests.Response) -> bool:

@@ -110,18 +110,23 @@ class Dispatcher(Generic[R]):
         settings: Settings,
         source: Source,
         store: Store,
-        receivers: Sequence[R],
+        receivers: Callable[[], Sequence[R]],
         transport: Transport[R],
         clocks: Clocks,
         on_start: Callable[[Schedules], object],
     ) -> None:
-        """:param on_start: called with the loaded schedule when this daemon becomes the sender."""
+        """
+        :param receivers: returns the present ones.
+        :param on_start: called with the loaded schedules when this daemon becomes the sender.
+        """
         self.is_failing = False
         self.ticked_s: float | None = None
         self._settings = settings
         self._source = source
         self._store = store
-        self._receivers = receivers
+        self._wanted_receivers = receivers
+        self._receivers = list(receivers())
+        """The same, except that one which is being sent a message stays as it was until it has answered."""
         self._transport = transport
         self._clocks = clocks
         self._on_start = on_start
@@ -144,6 +149,7 @@ class Dispatcher(Generic[R]):
         try:
             self._poll()
             await self._acquire()
+            self._follow_receivers()
             self._send_due()
             await self._offer_lease_if_failing()
         except StoreUnavailable as error:
@@ -165,6 +171,44 @@ class Dispatcher(Generic[R]):
         version = self._source.poll()
         if version is not None:
             self._term.schedules.observe(version)
+
+    def _follow_receivers(self) -> None:
+        """Apply a change of the receivers."""
+        previous = self._receivers
+        self._receivers = self._next_receivers()
+        if self._receivers == previous:
+            return
+        keys = {receiver.key for receiver in self._receivers}
+        self._deliveries = {key: delivery for key, delivery in self._deliveries.items() if key in keys}
+        if self._term is None:
+            return
+        self._term.schedules.set_receivers(self._receivers)
+        abandoned = self._term.schedules.count_abandoned_alerts()
+        for receiver in previous:
+            if receiver.key not in keys:
+                del self._term.failures[receiver.key]
+                _report_abandoned(f"the former {receiver}", abandoned[receiver.key])
+
+    def _next_receivers(self) -> list[R]:
+        """Return the wanted receivers, as far as that changes none which has yet to answer.
+
+        Only its answer shows what it knows, which it takes along to another severity or to an edited URL.
+        """
+        wanted = {receiver.key: receiver for receiver in self._wanted_receivers()}
+        answering = [receiver for receiver in self._receivers if self._is_sending_to(receiver.key)]
+        removed = [receiver for receiver in answering if receiver.key not in wanted]
+        for receiver in answering:
+            if receiver.key in wanted and wanted[receiver.key].severity != receiver.severity:
+                wanted[receiver.key] = receiver
+        present_keys = {receiver.key for receiver in self._receivers}
+        awaited_identities = {receiver.identity for receiver in removed if receiver.identity}
+        ready = [
+            each for each in wanted.values() if each.key in present_keys or each.identity not in awaited_identities
+        ]
+        return ready + removed
+
+    def _is_sending_to(self, receiver_key: str) -> bool:
+        return receiver_key in self._deliveries and not self._deliveries[receiver_key].called
 
     def _send_due(self) -> None:
         term = self._term
@@ -193,7 +237,7 @@ class Dispatcher(Generic[R]):
         if term is None or max(term.failures.values(), default=0) < HAND_OVER_FAILURES:
             return
         # The other daemon would repeat a message whose result is not stored yet.
-        is_sending = any(not delivery.called for delivery in self._deliveries.values())
+        is_sending = any(map(self._is_sending_to, self._deliveries))
         is_stored = not term.schedules.has_changed and not self._save_lock.locked
         if is_stored and not is_sending:
             await self._release()
@@ -206,6 +250,7 @@ class Dispatcher(Generic[R]):
         if self._term is not None and self._term.number != sender.term:
             self._term = None
         if self._term is None and sender.term is not None:
+            self._follow_receivers()
             schedules = await self._load()
             now_s = self._clocks.monotonic()
             self._term = _Term(
@@ -216,6 +261,7 @@ class Dispatcher(Generic[R]):
             )
             self.is_failing = schedules.is_failing
             self._on_start(schedules)
+            _report_abandoned("a former pager", schedules.count_abandoned_alerts().total())
 
     async def _load(self) -> Schedules:
         def create(stored: bytes) -> Schedules:
@@ -253,7 +299,13 @@ class Dispatcher(Generic[R]):
         schedule = term.schedules.of(receiver.key)
         # If only a piece of a split message has arrived, each further attempt would repeat that piece.
         is_sent = attempt.has_arrived and not attempt.accepted
-        schedule.finish(receiver.key, is_sent=is_sent, retry_after_s=attempt.retry_after_s, accepted=attempt.accepted)
+        schedule.finish(
+            receiver.key,
+            is_sent=is_sent,
+            retry_after_s=attempt.retry_after_s,
+            accepted=attempt.accepted,
+            refusal=attempt.refusal,
+        )
         if attempt.error is None and schedule.reaches_everybody(receiver.key):
             self._transport.report_sent(receiver)
         if attempt.has_arrived:
@@ -316,6 +368,17 @@ class Dispatcher(Generic[R]):
         # If this fails, the lease expires by itself.
         with suppress(StoreUnavailable):
             await self._store.release()
+
+
+def _report_abandoned(name: str, alert_count: int) -> None:
+    if alert_count:
+        _logger.warn(
+            "{receiver} is no longer in --notify-file, so the daemon can't close its open alerts ({count}); resolve"
+            " them yourself",
+            receiver=name,
+            count=alert_count,
+            about=name,
+        )
 
 
 def _start(job: Coroutine[Any, Any, None]) -> Deferred[None]:

@@ -2,6 +2,7 @@
 
 Usually there is one group. If only some recipients accept a message, they become a new one. So the others are tried
 again like a receiver that has failed, and get the present state once they work. Groups join when they know the same.
+A mail address that is refused permanently counts as if it had accepted a message, once another address has.
 
 The group with the key of the receiver has all recipients that no other group lists.
 """
@@ -10,7 +11,7 @@ from collections.abc import Callable, Collection
 from copy import deepcopy
 from itertools import count
 
-from vizd.diagnosis.notify.audience import Audience
+from vizd.diagnosis.notify.audience import Audience, Refusal
 from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.notice import Knowledge
@@ -66,22 +67,38 @@ class RecipientGroups:
                 return message._replace(audience=self._audience(key))
         return None
 
-    def finish(self, now_s: float, *, is_sent: bool, retry_after_s: float, accepted: Collection[str]) -> None:
+    def finish(
+        self, now_s: float, *, is_sent: bool, retry_after_s: float, accepted: Collection[str], refusal: Refusal
+    ) -> None:
         """Process the result of the message of ``take``.
 
         :param accepted: the digests of the recipients that have got it, although it has failed.
+        :param refusal: the mail addresses that were refused permanently.
         :raises ValueError: no message is on its way.
         """
         if self._sending is None:
             raise ValueError("no message is on its way")
         key, message = self._sending
         self._sending = None
+        # If no address accepts the message, the fault is probably not theirs, as with "relay denied".
+        if refusal.digests and (accepted or self._has_other_group_accepted(key, now_s)):
+            accepted = refusal.digests.union(accepted)
+            is_sent = refusal.is_only_failure
         if accepted and not is_sent:
             is_whole_group = key in self._state.groups and self._state.groups[key].issubset(accepted)
             is_sent = is_whole_group or len(self.outboxes) >= _MAX_GROUPS
             if not is_sent:
                 self._split_off(key, accepted).finish(message, now_s, is_sent=True, retry_after_s=0)
         self.outboxes[key].finish(message, now_s, is_sent=is_sent, retry_after_s=retry_after_s)
+
+    def _has_other_group_accepted(self, key: str, now_s: float) -> bool:
+        """Return whether a group that works already has the news that this one is being sent."""
+        notices = [notice for notice in self._state.notices.values() if notice.known_by(key).is_sending]
+        working = self.outboxes.keys() - self.failing_keys(now_s) - {key}
+        return any(
+            all(notice.known_by(other).confirmed == notice.known_by(key).attempted for notice in notices)
+            for other in working
+        )
 
     def _audience(self, key: str) -> Audience:
         groups = self._state.groups

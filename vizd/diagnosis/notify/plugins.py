@@ -6,6 +6,7 @@ This needs attributes that Apprise does not document. Each ``Adapter`` lists the
 import logging
 import re
 import sys
+import threading
 from collections.abc import Mapping, Sequence
 from functools import cache
 from http import HTTPStatus
@@ -263,10 +264,11 @@ class _Telegram(Adapter):
 
 
 class _Email(Adapter):
-    attributes = (*Adapter.attributes, "targets", "from_addr", "port", "secure_mode")
+    attributes = (*Adapter.attributes, "targets", "cc", "bcc", "from_addr", "port", "secure_mode")
 
     def track(self, plugin: Any, recipients: RecipientTracker) -> None:
-        """Do nothing, because ``observe_attempt`` tracks the addresses of a mail."""
+        """Only list the addresses, because ``observe_attempt`` tracks those of a mail."""
+        recipients.expect([*(address for _, address in plugin.targets), *plugin.cc, *plugin.bcc])
 
     def timeout_advice(self, plugin: Any) -> str | None:
         # Such a server waits for the handshake, while the plugin waits for its greeting.
@@ -413,6 +415,9 @@ def drops_recipient(url: str) -> bool:
     """Return whether Apprise leaves out a recipient of a URL as invalid. Some plugins only log this."""
     logger = logging.getLogger("apprise")
     log = BufferingHandler(capacity=sys.maxsize)
+    # Other threads send messages, or read another file.
+    thread = threading.get_ident()
+    log.addFilter(lambda record: record.thread == thread)
     logger.addHandler(log)
     try:
         plugin = load_plugin(url)

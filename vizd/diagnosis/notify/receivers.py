@@ -18,15 +18,8 @@ from vizd.diagnosis.notify.state_v1 import old_alert_key
 
 __all__ = ["Receiver", "parameter_names"]
 
-_VARIABLE = re.compile(r"\$\{\w+|\$\(\w+\)|\{\{|(?<=[/:@=])\$[A-Z][A-Z0-9_]+(?![^/:@?&])")
-"""Matches what a shell or a template would have replaced."""
-_VARIABLE_MISTAKE = (
-    "seems to have a variable, which is not replaced; write its value or, if it is none, $ as %24 and { as %7B"
-)
 _PARAMETER_NAME = re.compile(r"(?:^|[&;])(\w+)=")
 """Matches a name in a query. Apprise also separates parameters by a semicolon."""
-_QUOTED_URL = re.compile(r"""["'`‘’“”„«»][\w+.-]+://""")  # noqa: RUF001 -- word processors write these quotes
-"""Matches the start of a URL in quotes."""
 _KEY_DIGITS = 8
 """A key has so many digits of the hash of the URL: enough to tell receivers apart, and too few to reveal a secret."""
 _SLOW_ANSWER_S = 25
@@ -53,7 +46,14 @@ class Receiver:
     """
 
     def __init__(
-        self, url: str, line: int, cluster_name: str, line_warnings: Sequence[str] = (), file_number: int = 0
+        self,
+        url: str,
+        line: int,
+        cluster_name: str,
+        line_warnings: Sequence[str] = (),
+        *,
+        file_number: int = 0,
+        severity: str | None = None,
     ) -> None:
         """
         :param cluster_name: is needed only for ``alert_key_v1``.
@@ -62,17 +62,13 @@ class Receiver:
         :raises ValueError: Apprise does not accept the URL, or it would not do its job.
         """
         plugin = load_plugin(url)
-        if _VARIABLE.search(url):
-            raise ValueError(f"line {line} {_VARIABLE_MISTAKE}")
-        if plugin is None and _QUOTED_URL.search(url):
-            raise ValueError(f"line {line} has a URL in quotes; remove them")
         if plugin is None:
             raise ValueError(
                 f"line {line} is not a URL that Apprise accepts; use one without spaces, such as slack://A/B/C, or"
                 " jsons://HOST/PATH for a webhook"
             )
         self.key = _digest(url)
-        self.severity: str | None = None
+        self.severity = severity
         self.line = line
         self.place = f"{line} of file {file_number}" if file_number else str(line)
         self.service = str(plugin.service_name)
@@ -105,6 +101,12 @@ class Receiver:
 
     def __str__(self) -> str:
         return f"line {self.place} ({self.service})"
+
+    def continue_from(self, earlier: "Receiver") -> None:
+        """Keep the session and the timeouts of the same URL in an earlier version of the file."""
+        self._logged_in_plugin = earlier._logged_in_plugin
+        self._is_slow = earlier._is_slow
+        self._unreachable_count = earlier._unreachable_count
 
     def alert_key_v1(self, title: str) -> str | None:
         """Return the key of the alert that the first release has opened with this title; ``None`` if it had none."""

@@ -14,6 +14,7 @@ from functools import partial
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.notify.audience import NO_REFUSAL, Refusal
 from vizd.diagnosis.notify.groups import RecipientGroups
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
@@ -414,11 +415,20 @@ class Schedule:
         return self._groups[receiver_key].take(self.now_s, self._situation)
 
     def finish(
-        self, receiver_key: str, *, is_sent: bool, retry_after_s: float = 0, accepted: Collection[str] = ()
+        self,
+        receiver_key: str,
+        *,
+        is_sent: bool,
+        retry_after_s: float = 0,
+        accepted: Collection[str] = (),
+        refusal: Refusal = NO_REFUSAL,
     ) -> None:
         """Process the result of the message of ``take``.
 
         :param retry_after_s: the pause that the receiver has asked for.
         :param accepted: the digests of the recipients that have got it, although it has failed.
+        :param refusal: the mail addresses that were refused permanently.
         """
-        self._groups[receiver_key].finish(self.now_s, is_sent=is_sent, retry_after_s=retry_after_s, accepted=accepted)
+        self._groups[receiver_key].finish(
+            self.now_s, is_sent=is_sent, retry_after_s=retry_after_s, accepted=accepted, refusal=refusal
+        )

@@ -4,6 +4,7 @@ Notices wait for each other, merge, and share messages. If a warning had a notic
 change when the pager rings. So receivers share their notices only if they have the same severity.
 """
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Protocol
@@ -12,7 +13,14 @@ from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.moves import move_receivers
 from vizd.diagnosis.notify.schedule import Schedule
-from vizd.diagnosis.notify.state import Addressee, State, decode_state, encode_states, split_by_severity
+from vizd.diagnosis.notify.state import (
+    Addressee,
+    State,
+    decode_state,
+    encode_states,
+    receiver_key_of,
+    split_by_severity,
+)
 
 __all__ = ["Schedules", "Subscriber"]
 
@@ -125,6 +133,14 @@ class Schedules:
     def is_failing(self) -> bool:
         """Whether the last request to each receiver has failed."""
         return all(schedule.is_failing for schedule in self._schedules.values())
+
+    def count_abandoned_alerts(self) -> Counter[str]:
+        """Return how many alerts may be open in each pager that is no receiver any more, by its key."""
+        states = [schedule.snapshot() for schedule in self._schedules.values()]
+        removed = {key for state in states for key in state.identities if key not in self._by_receiver}
+        entries = [entry for state in states for notice in state.notices.values() for entry in notice.knowledge.items()]
+        alerts = {(receiver_key_of(key), alert) for key, knowledge in entries for alert in knowledge.alerts}
+        return Counter(key for key, _ in alerts if key in removed)
 
     def of(self, receiver_key: str) -> Schedule:
         """Return the schedule of a receiver. It can be another one after ``set_receivers``."""

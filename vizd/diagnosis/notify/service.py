@@ -47,7 +47,7 @@ class Notifier(Service):
     def __init__(
         self,
         settings: Settings,
-        receivers: Sequence[Receiver],
+        receivers: Callable[[], Sequence[Receiver]],
         folds: ReportedFolds,
         *,
         staleness: Callable[[], Staleness | None],
@@ -59,8 +59,14 @@ class Notifier(Service):
         monotonic: Callable[[], float],
         wall_ms: Callable[[], int],
     ) -> None:
-        """:param stale_store: for the messages about the staleness. It must not depend on the log."""
-        transport = ThreadTransport(receivers, reactor)
+        """
+        :param receivers: returns the present ones.
+        :param stale_store: for the messages about the staleness. It must not depend on the log.
+        """
+        self._read_receivers = receivers
+        self._receivers = receivers()
+        transport = ThreadTransport(self._receivers, reactor)
+        self._transport = transport
         alarm = StaleAlarm(socket.gethostname())
         stale_source = StalenessSource(folds, staleness, alarm, wall_ms=wall_ms)
         self.counts = transport.counts
@@ -69,10 +75,10 @@ class Notifier(Service):
             settings=settings,
             source=LogSource(folds, staleness, alarm),
             store=store,
-            receivers=receivers,
+            receivers=self._current_receivers,
             transport=transport,
             clocks=self._clocks,
-            on_start=lambda _: _report_start(receivers),
+            on_start=lambda _: _report_start(self._receivers),
         )
         # The other messages have no link and no id, because the log has no such incident.
         local_settings = replace(settings, public_url=None, names_ids=False, basis=None)
@@ -80,7 +86,7 @@ class Notifier(Service):
             settings=local_settings,
             source=stale_source,
             store=stale_store,
-            receivers=receivers,
+            receivers=self._current_receivers,
             transport=transport,
             clocks=self._clocks,
             on_start=partial(resume_alarm, alarm),
@@ -92,7 +98,7 @@ class Notifier(Service):
             source=CertificateSource(folds, staleness, certificate_alarm, expiries=expiries, wall_ms=wall_ms),
             store=certificate_store,
             # These receivers use one alert for all incidents. If this warning kept it open, an outage would not page.
-            receivers=[receiver for receiver in receivers if not receiver.fixed_alert],
+            receivers=lambda: [receiver for receiver in self._current_receivers() if not receiver.fixed_alert],
             transport=transport,
             clocks=self._clocks,
             on_start=partial(resume_alarm, certificate_alarm),
@@ -102,6 +108,14 @@ class Notifier(Service):
         # Each has its own loop, because a tick of the first waits for Redis.
         self._loops = [LoopingCall(_tick, dispatcher) for dispatcher in self._dispatchers]
         folds.incidents.listen(lambda incident, _: log_dispatcher.observe(incident))
+
+    def _current_receivers(self) -> Sequence[Receiver]:
+        """Return the present receivers. The transport learns of a change before any dispatcher does."""
+        receivers = self._read_receivers()
+        if receivers != self._receivers:
+            self._receivers = receivers
+            self._transport.set_receivers(receivers)
+        return receivers
 
     def startService(self) -> None:
         """Start to send."""

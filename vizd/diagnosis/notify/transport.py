@@ -50,21 +50,36 @@ class ThreadTransport:
 
     def __init__(self, receivers: Sequence[Receiver], reactor: IThreadedReactor) -> None:
         self.counts: dict[tuple[str, ...], float] = {}
-        for receiver in receivers:
-            for result in get_args(_Result):
-                self.counts[_count_key(receiver, result)] = 0
         self._reactor = reactor
-        self._overdue: dict[Receiver, _Delivery] = {}
-        """The last delivery to a receiver, if it has timed out. Its thread can't be stopped."""
-        self._locks = {receiver: DeferredLock() for receiver in receivers}
+        self._overdue: dict[str, _Delivery] = {}
+        """The last delivery to a receiver, by its key, if it has timed out. Its thread can't be stopped."""
+        self._locks: dict[str, DeferredLock] = {}
+        """By the key of each present receiver."""
+        self.set_receivers(receivers)
+
+    def set_receivers(self, receivers: Sequence[Receiver]) -> None:
+        """Send only to these receivers from now on. The counts of a line continue while it has the same service."""
+        keys = [_count_key(receiver, result) for receiver in receivers for result in get_args(_Result)]
+        counts: dict[tuple[str, ...], float] = {key: self.counts.get(key, 0) for key in keys}
+        # The metrics keep this dictionary.
+        self.counts.clear()
+        self.counts.update(counts)
+        self._locks = {receiver.key: self._locks.get(receiver.key) or DeferredLock() for receiver in receivers}
+        self._overdue = {key: each for key, each in self._overdue.items() if key in self._locks or each.ended_s is None}
+
+    def _count(self, receiver: Receiver, result: _Result, count: int = 1) -> None:
+        key = _count_key(receiver, result)
+        # The file may have changed since the message was started.
+        if key in self.counts:
+            self.counts[key] += count
 
     def report_sent(self, receiver: Receiver) -> None:
         """Count a success after which no recipient waits for another attempt."""
-        self.counts[_count_key(receiver, "sent")] += 1
+        self._count(receiver, "sent")
 
     def report_dropped(self, receiver: Receiver, count: int) -> None:
         """Count and log incidents that a receiver will never be told about."""
-        self.counts[_count_key(receiver, "dropped")] += count
+        self._count(receiver, "dropped", count)
         name = str(receiver)
         # With ``about``, the rate of these lines is limited for each receiver separately.
         _logger.error("gave up sending {count} incidents to {receiver}", count=count, receiver=name, about=name)
@@ -72,13 +87,15 @@ class ThreadTransport:
     async def send(self, receiver: Receiver, message: Message) -> Attempt:
         """Send a message, and return what has happened."""
         # Several dispatchers can have a message for the receiver, and it sends one at a time.
-        async with self._locks[receiver]:
+        async with self._locks.get(receiver.key) or DeferredLock():
+            if receiver.key not in self._locks:
+                return Attempt("it has been removed")
             attempt = self._result_of_overdue(receiver, message) or await self._attempt_in_thread(receiver, message)
         name = str(receiver)
         if attempt.has_arrived:
             _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title)
         if attempt.error is not None:
-            self.counts[_count_key(receiver, "failed")] += 1
+            self._count(receiver, "failed")
             recipients = f"all recipients of {name}" if attempt.is_partly_sent or message.audience != EVERYONE else name
             _logger.warn(
                 "could not send to {receiver}: {reason}", receiver=recipients, reason=attempt.error, about=name
@@ -87,13 +104,13 @@ class ThreadTransport:
 
     def _result_of_overdue(self, receiver: Receiver, message: Message) -> Attempt | None:
         """Return the result for a message if an overdue delivery decides it; ``None`` if it has to be sent."""
-        delivery = self._overdue.get(receiver)
+        delivery = self._overdue.get(receiver.key)
         if delivery is None:
             return None
         # A receiver has at most one thread, even if that never ends.
         if delivery.ended_s is None:
             return Attempt("it has not finished its answer to an earlier message")
-        del self._overdue[receiver]
+        del self._overdue[receiver.key]
         # Several slow steps can add up to more than the timeout. Each retry would then deliver another copy.
         is_retry = message == delivery.message and self._reactor.seconds() - delivery.ended_s <= _LATE_SUCCESS_S
         if is_retry and delivery.attempt is not None and delivery.attempt.has_arrived:
@@ -119,7 +136,7 @@ class ThreadTransport:
         try:
             return await waiting.addTimeout(SEND_TIMEOUT_S, self._reactor)
         except TimedOut:
-            self._overdue[receiver] = delivery
+            self._overdue[receiver.key] = delivery
             return Attempt(f"it has not answered within {SEND_TIMEOUT_S} s")
 
 
