@@ -2,10 +2,12 @@
 
 from collections import defaultdict
 from dataclasses import replace
+from random import Random
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.notifications import FakeReceiver, ended, opened
+from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Impact, Incident
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
@@ -206,3 +208,44 @@ class ChangeTests(SeveritiesCase):
 class ChangeAtRestartTests(ChangeTests):
     def change(self, *receivers: FakeReceiver) -> None:
         self.start(*receivers, stored=self.schedules.encode())
+
+
+class RandomChangeTests(SeveritiesCase):
+    def play(self, seed: int) -> None:
+        """Run random incidents to their end, while one of two pagers keeps changing its severity."""
+        self.setUp()
+        incidents, edits = Random(seed), Random(-seed)
+        self.start(PAGER, FakeReceiver("moving", True))
+        for step in range(40):
+            version = self.next_version(incidents, f"i{step}")
+            self.situation = Situation(count_threatened=incidents.choice([int, lambda: 50]))
+            self.run_for(incidents.choice([1, 3, 20]), version)
+            if edits.random() < 0.5:
+                self.receivers = (PAGER, FakeReceiver("moving", True, severity=edits.choice(SEVERITIES)))
+                self.schedules.set_receivers(self.receivers)
+        self.run_for(100, *(self.end(each) for each in self.incidents.values() if each.open))
+
+    def next_version(self, random: Random, new_id: str) -> Incident:
+        open_ones = [each for each in self.incidents.values() if each.open]
+        if not open_ones or random.random() < 0.25:
+            return opened(new_id, random.choice(SEVERITIES))
+        incident = random.choice(open_ones)
+        if random.random() < 0.35:
+            return self.end(
+                incident, part_of=random.choice([None, *(each.id for each in open_ones if each != incident)])
+            )
+        severity = random.choice(SEVERITIES)
+        return opened(incident.id, severity, stopped=random.choice([0, 1, 4, 9]) * (severity == "critical"))
+
+    def end(self, incident: Incident, part_of: str | None = None) -> Incident:
+        return replace(ended(incident.id, part_of), severity=incident.severity)
+
+    def rings(self, key: str) -> list[tuple[str, str]]:
+        return [(each.title, each.alert) for each in self.messages[key] if not each.closes_alert]
+
+    def test_changes_of_a_severity_repeat_nothing_and_leave_no_alert_open(self) -> None:
+        for seed in range(1, 15):
+            self.play(seed)
+            for key in "pager", "moving":
+                self.assertEqual(self.open_alerts(key), set(), seed)
+                self.assertEqual(len(set(self.rings(key))), len(self.rings(key)), seed)

@@ -16,6 +16,7 @@ class Receiver:
     fixed_alert: str | None = None
     takes_notes: bool = False
     identity: str | None = None
+    severity: str | None = None
 
 
 PAGER = Receiver("pager", is_pager=True)
