@@ -2,12 +2,15 @@
 
 import subprocess
 import sys
+import threading
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.ports import reserved_port
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import Daemon
+from tests.support.tcp_proxy import Proxy
+from tests.support.waiting import wait_until
 
 PROLOGUE = """
 import gc, os, sys
@@ -27,9 +30,9 @@ def with_events(node, count, is_started=True):
 
 
 class ExitFlushTests(SynchronousTestCase):
-    def run_program(self, code: str, port: int, flush_s: float) -> tuple[int, list[str]]:
+    def run_program(self, code: str, port: int, flush_s: float, host: str = "127.0.0.1") -> tuple[int, list[str]]:
         """Return its status, and its lines about events that it gives up."""
-        command = [sys.executable, "-c", PROLOGUE + code, f"127.0.0.1:{port}", str(flush_s)]
+        command = [sys.executable, "-c", PROLOGUE + code, f"{host}:{port}", str(flush_s)]
         with Child(command, stderr=subprocess.PIPE, text=True) as program:
             _, errors = program.communicate()
         return program.returncode, sorted(line for line in errors.splitlines() if "gives up" in line)
@@ -40,6 +43,28 @@ class ExitFlushTests(SynchronousTestCase):
         code = "with_events(1, 100); gc.collect(); kept = with_events(2, 10); raise KeyError"
         self.assertEqual(self.run_program(code, daemon.grpc_port, flush_s=60), (1, []))
         self.assertEqual(daemon.get("/api/history")[1]["total_events"], 110)
+
+    def test_after_the_main_thread_a_publisher_still_reconnects_to_a_host_name(self) -> None:
+        daemon = Daemon()
+        self.addCleanup(daemon.kill)
+        # gRPC begins with this line, and the check of the port sends nothing.
+        proxy = Proxy(daemon.grpc_port, refused="PRI")
+        self.addCleanup(proxy.close)
+
+        def admit_after_refusals() -> None:
+            wait_until(lambda: len(proxy.first_lines) >= 3)
+            proxy.refused = ""
+
+        admitting = threading.Thread(target=admit_after_refusals)
+        admitting.start()
+        self.addCleanup(admitting.join)
+        self.assertEqual(self.run_program("with_events(1, 10)", proxy.port, flush_s=30, host="localhost"), (0, []))
+        self.assertEqual(daemon.get("/api/history")[1]["total_events"], 10)
+
+    def test_a_process_flushes_only_once(self) -> None:
+        code = "import atexit; kept = with_events(1, 1); atexit.register(exit_flush._flush_all)"
+        _, lines = self.run_program(code, reserved_port(), flush_s=0.1)
+        self.assertEqual(len(lines), 1)
 
     def test_the_events_of_a_child_of_multiprocessing_are_stored(self) -> None:
         daemon = Daemon()

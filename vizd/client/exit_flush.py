@@ -47,6 +47,8 @@ def _flush_at_end_of_child(_pid: int) -> None:
 @atexit.register
 def _flush_all() -> None:
     flushes = {publisher: publisher.begin_exit_flush(EXIT_FLUSH_S) for publisher in list(_publishers)}
+    # In newer versions of Python, a forked child calls this both as a finalizer and at its exit.
+    _publishers.clear()
     finished, _ = wait([flush for flush in flushes.values() if flush is not None], timeout=EXIT_FLUSH_S)
     for publisher, flush in flushes.items():
         # After a successful flush, a disk probe may have added an event. The program has not emitted that one.

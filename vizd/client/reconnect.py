@@ -44,7 +44,11 @@ class _Port(NamedTuple):
     number: int
 
     async def is_open(self) -> bool:
-        """Return whether the port accepts a connection now."""
+        """Return whether the port accepts a connection now.
+
+        :raises RuntimeError: the host is a name, and the program's main thread has ended. Python has then closed the
+            executors in which asyncio resolves names.
+        """
         loop = asyncio.get_running_loop()
         try:
             transport, _ = await loop.create_connection(asyncio.Protocol, self.host, self.number)
@@ -93,7 +97,11 @@ class Reconnect:
         if code is grpc.StatusCode.UNAVAILABLE and self._port is not None:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(delay_s):
-                    await self._wait_for_start(self._port)
+                    try:
+                        await self._wait_for_start(self._port)
+                    except RuntimeError:
+                        # gRPC has its own resolver, so the next stream takes the place of the next check.
+                        await asyncio.sleep(self._check_delays.next_s())
         else:
             await asyncio.sleep(delay_s)
 
