@@ -25,7 +25,7 @@ from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.inbox import Inbox
 from vizd.web.endpoints.history import HistoryEndpoint
-from vizd.web.open_ranges import MAX_WAITING_AHEAD, STORE_TIMEOUT_S
+from vizd.web.open_ranges import MAX_LONG_WAITS, STORE_TIMEOUT_S
 from vizd.web.site import Root
 
 T = TypeVar("T")
@@ -208,13 +208,31 @@ class HttpTests(StreamCase):
     def test_too_many_requests_for_the_future_get_a_gap_and_the_present_still_waits(self) -> None:
         stream = self.with_open_window()
         ahead = f"to={stream.now_ms() + 1_000}"
-        waiting = [stream.ask(ahead) for _ in range(MAX_WAITING_AHEAD)]
+        waiting = [stream.ask(ahead) for _ in range(MAX_LONG_WAITS)]
         self.assertEqual(numbers_and_gaps(stream.ask(ahead)), ([0], [("pending", 50, 1_070)]))
         present = stream.ask(f"to={stream.now_ms()}")
         self.assertFalse(any(map(is_answered, [*waiting, present])))
         stream.pass_ms(1_100)
         self.assertEqual(numbers_and_gaps(present), ([0, 1], []))
         self.assertFalse(is_answered(stream.ask(f"to={stream.now_ms() + 1_000}")))
+
+    def test_waiting_requests_leave_connections_free_and_half_of_them_in_a_stall(self) -> None:
+        stream = Stream(directory=Path(self.mktemp()))
+        self.addCleanup(stream.close)
+        stream.disk.delay_s = lambda: 60
+        stream.publish()
+        stream.pass_ms(70)
+
+        def count_waiting() -> int:
+            browsers = [stream.ask(f"to={stream.now_ms()}") for _ in range(270)]
+            _, gaps = numbers_and_gaps(browsers.pop())
+            self.assertEqual([reason for reason, *_ in gaps], ["pending"])
+            return sum(not is_answered(browser) for browser in browsers)
+
+        # The limit of connections is 266.
+        self.assertEqual(count_waiting(), 250)
+        stream.pass_ms(3_000)
+        self.assertEqual(count_waiting(), MAX_LONG_WAITS)
 
     def test_a_stop_with_a_shared_log_ends_only_the_waits_for_the_future(self) -> None:
         stream = self.with_open_window()

@@ -10,19 +10,23 @@ from collections.abc import Callable
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
 
-from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.eventlog.open_range import MAX_CLIENT_AHEAD_MS, OpenRange
 from vizd.eventlog.window import Window
 from vizd.util.time_units import DAY_MS
+from vizd.web.http_channel import SPARE_CONNECTIONS
 
-__all__ = ["MAX_WAITING_AHEAD", "STORE_TIMEOUT_S", "OpenRanges"]
+__all__ = ["MAX_LONG_WAITS", "STORE_TIMEOUT_S", "OpenRanges"]
 
 STORE_TIMEOUT_S = 2.0
 """From the end of its range, or from now if that is later, a reader waits for the length of a window plus this time. A
 log that needs even half of it counts as stalled."""
-MAX_WAITING_AHEAD = 128
-"""This many readers may wait for an end after the present. Each keeps its connection for seconds, so they get only half
-of the spare ones. The others wait for about a window, and the limits of connections bound their number."""
+MAX_LONG_WAITS = SPARE_CONNECTIONS // 2
+"""This many readers may wait for an end after the present, and this many requests while the log stalls. Each keeps its
+connection for seconds, so they get only half of the spare ones."""
+_FREE_CONNECTIONS = 16
+"""Any other wait lasts about a window, and may use all connections but these. They are for health checks in the second
+that it takes to notice a stall."""
 _PRESENT_MS = 250
 """An end that is at most this far ahead counts as the present. That is more than synchronized clocks differ."""
 _ENDLESS_AHEAD_MS = DAY_MS
@@ -38,14 +42,21 @@ class OpenRanges:
         request_missing_windows: Callable[[int], OpenRange | None],
         reactor: IReactorTime,
         coalesce_ms: int,
+        unused_clients: Callable[[], float] = lambda: 0,
     ) -> None:
-        """:param request_missing_windows: that of the ``Coalescer``."""
+        """
+        :param request_missing_windows: that of the ``Coalescer``.
+        :param unused_clients: returns how many further WebSocket clients may connect. Requests can use these places.
+        """
+        self._stalling = as_stalling(log)
+        self._unused_clients = unused_clients
         self._request_missing_windows = request_missing_windows
         self._reactor = reactor
         self._timeout_s = coalesce_ms / 1000 + STORE_TIMEOUT_S
         self._max_ahead_ms: float = MAX_CLIENT_AHEAD_MS
         self._ends_ms: dict[Deferred[None], int] = {}
         self._waiting_ahead: set[Deferred[None]] = set()
+        self._waiting_requests: set[Deferred[None]] = set()
         self._release: IDelayedCall | None = None
         log.listen(self._on_append)
 
@@ -60,16 +71,23 @@ class OpenRanges:
             return None
         return open_range.final_before_ms
 
-    async def wait(self, to_ms: int | None) -> None:
-        """Wait while ``must_wait`` is true, at most until the timeout. Then ask ``pending_from_ms``."""
+    async def wait(self, to_ms: int | None, *, is_request: bool = True) -> None:
+        """Wait while ``must_wait`` is true, within the limits of time and number. Then ask ``pending_from_ms``.
+
+        :param is_request: the reader keeps an HTTP connection busy meanwhile, as a WebSocket client does not.
+        """
         open_range = None if to_ms is None else self._awaited_range(to_ms)
         if to_ms is None or open_range is None:
             return
+        if is_request and len(self._waiting_requests) >= self._max_waiting_requests():
+            return
         completed: Deferred[None] = Deferred()
         if open_range.ahead_ms > _PRESENT_MS:
-            if len(self._waiting_ahead) >= MAX_WAITING_AHEAD:
+            if len(self._waiting_ahead) >= MAX_LONG_WAITS:
                 return
             self._waiting_ahead.add(completed)
+        if is_request:
+            self._waiting_requests.add(completed)
         self._ends_ms[completed] = to_ms
         timeout_s = self._timeout_s + max(0, open_range.ahead_ms) / 1000
         timeout = self._reactor.callLater(timeout_s, completed.callback, None)
@@ -78,8 +96,14 @@ class OpenRanges:
         finally:
             del self._ends_ms[completed]
             self._waiting_ahead.discard(completed)
+            self._waiting_requests.discard(completed)
             if timeout.active():
                 timeout.cancel()
+
+    def _max_waiting_requests(self) -> float:
+        if self._stalling.stall is not None:
+            return MAX_LONG_WAITS
+        return SPARE_CONNECTIONS - _FREE_CONNECTIONS + self._unused_clients()
 
     def shorten_waits(self, *, is_log_shared: bool) -> None:
         """End the waits that would delay a stop of the daemon. Only other daemons can still complete a range."""

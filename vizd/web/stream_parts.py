@@ -128,7 +128,7 @@ def create_stream_parts(
         log=log,
         frames=frames,
         conflated_streams=ConflatedStreams(conflation_source),
-        open_ranges=OpenRanges(log, request_missing_windows, reactor, coalesce_ms),
+        open_ranges=OpenRanges(log, request_missing_windows, reactor, coalesce_ms, clients.unused_count),
         read_slots=ReadSlots(),
         read_scheduler=read_scheduler,
         past_states=past_states,

@@ -88,6 +88,10 @@ class Clients(Service):
 
     # Connecting and disconnecting.
 
+    def unused_count(self) -> float:
+        """Return how many further clients may connect."""
+        return max(0, min(self._max_clients, self._reactor_limit()) - len(self._clients))
+
     def check_capacity(self) -> None:
         """Check whether another client can connect.
 

@@ -117,7 +117,7 @@ class ClientReads:
                 # A scan needs no data, only the turn.
                 return None
             case RangeWait():
-                await self._open_ranges.wait(request.to_ms)
+                await self._open_ranges.wait(request.to_ms, is_request=False)
                 return None
 
     def _on_error(self, failure: Failure) -> None:
