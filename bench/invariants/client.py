@@ -138,7 +138,7 @@ class Client:
         :param is_stranger: whether the position does not belong to this log.
         """
         by_query = not self.plan.asked.by_message
-        query: dict[str, Any] = {"state": "false", "json": str(self.asked.is_json).lower()}
+        query: dict[str, Any] = {"state": "false", "provisional": "true", "json": str(self.asked.is_json).lower()}
         if by_query or position is not None:
             query |= _filter_query(self.asked)
         if position is not None:

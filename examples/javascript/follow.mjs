@@ -62,7 +62,6 @@ export async function follow(daemonUrl, onEvent, options = {}) {
         setConnected(true);
         break;
       case "batch":
-        if (message.provisional) break; // These events come again when they are stored.
         if (state) state.push(...message.data.events);
         else message.data.events.forEach((event) => call("onEvent", onEvent, event));
         if (message.history) past.from_ms = message.data.window_start + 1;

@@ -22,7 +22,7 @@ async def main(position: str | None) -> None:
     async with Subscriber("http://127.0.0.1:9090", subscription, wait=True) as stream:
         async for message in stream:
             match message:
-                case Batch(provisional=False):
+                case Batch():
                     for event in message.data.events:
                         print(event["event"]["data"])
                 case Gap():

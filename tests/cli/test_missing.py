@@ -3,19 +3,22 @@
 import asyncio
 import io
 import json
-from contextlib import redirect_stderr
+from contextlib import redirect_stderr, redirect_stdout
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.events.decoded import event_json
 from tests.support.processes.daemon import TIMEOUT_S, hear
 from tests.support.processes.vizctl import VizctlCase
+from tests.support.waiting import wait_until
 from tests.support.web.scripted_daemon import ScriptedDaemon
 from vizd.cli import followed_losses
 from vizd.cli.commands import tail
 from vizd.cli.filters import FilterOptions
 from vizd.cli.missing_text import lost_text, unrecorded_text
 from vizd.cli.options import CommonOptions
+from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
 from vizd.wire.vizd_pb2 import VizEvent, WalEvt
 
@@ -109,6 +112,31 @@ class DaemonTests(VizctlCase):
 class ScriptedTests(VizctlCase):
     def setUp(self) -> None:
         """Do not start the daemon of ``VizctlCase``."""
+
+    def test_tail_goes_on_without_the_coverage_and_says_so_once(self) -> None:
+        self.patch(followed_losses, "INTERVAL_S", 0.01)
+        self.patch(followed_losses, "_SETTLE_MS", -2_000)
+        event = event_json("Swim.Alive", node=1) | {"ts": 1_000, "node": 1}
+        batch = {"type": "batch", "data": {"window_start": 1, "window_end": 2, "events": [event], "summary": {}}}
+        for status, is_json, nodes in (403, False, ["1"]), (301, False, []), (404, True, []):
+
+            def wait_for_requests(_: object) -> None:
+                wait_until(lambda: "".join(daemon.targets).count("/api/coverage") > 4)  # noqa: B023
+
+            steps = [
+                {"type": "connected", "version": ""},
+                wait_for_requests,
+                batch,
+                {"type": "error", "message": "end"},
+            ]
+            daemon = ScriptedDaemon(self, steps, coverage=[status])
+            options = CommonOptions(url=daemon.url, is_json=is_json)
+            with redirect_stdout(io.StringIO()) as output, redirect_stderr(io.StringIO()) as messages:
+                printing = tail.print_stream(options, Subscription(), FilterOptions(nodes, types=[], shards=[]))
+                self.assertRaisesRegex(DaemonError, ": end$", asyncio.run, printing)
+            self.assertIn("alive", output.getvalue().lower())
+            [warning] = messages.getvalue().splitlines()
+            self.assertRegex(warning, f"cannot report lost events.* status {status}")
 
     def test_a_resumed_history_has_the_losses_of_its_whole_range(self) -> None:
         batch = {"window_start": 1_000, "window_end": 1_050, "events": [], "summary": {}}

@@ -345,7 +345,6 @@ class ScreenTests(SynchronousTestCase):
         model.process_message(
             batch(event("Shard", {"shard": 4, "kind": "Plan"}), snapshot=True, truncated=True), NOW_MS
         )
-        model.process_message(batch(event("Shard", {"shard": 5, "kind": "Plan"}), provisional=True), NOW_MS)
         text = "\n".join(line.plain for line in draw(model, NOW_MS, 160, 40, View()).lines)
         self.assertIn("1,200 events lost by nodes  the state is not complete", text)
         self.assertRegex(text, "(?m)moving: s4 Plan$")

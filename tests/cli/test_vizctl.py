@@ -459,10 +459,10 @@ class RareAnswerTests(VizctlCase):
         _, messages = self.run_with(ScriptedDaemon(self, state=[STATE | {"unknown": [10, 2]}]), "state")
         self.assertIn("may have changed: node 2, node 10", "".join(messages))
 
-    def test_tail_reports_each_stall_once_and_prints_only_stored_events(self) -> None:
-        early = BATCH | {"provisional": True}
+    def test_tail_reports_each_stall(self) -> None:
+        began, ended = ({"type": "log_stall", "open": is_open} for is_open in (True, False))
         coverage = [{"nodes": [{"node": 2, "name": "db-2"}]}]
-        daemon = ScriptedDaemon(self, [early, early, BATCH, early, ERROR], coverage=coverage)
+        daemon = ScriptedDaemon(self, [began, ended, BATCH, began, ERROR], coverage=coverage)
         stalled = "the daemon cannot store events now; new events are shown when they are stored"
         self.assertEqual(
             self.run_with(daemon, "tail", status=1),

@@ -106,6 +106,21 @@ class LiveTests(ProvisionalCase):
         self.hear(client)
         self.check(client)
 
+    def test_any_other_client_learns_of_the_stall_and_receives_each_event_once(self) -> None:
+        for max_kbps in (None, 1_000):
+            self.made = 0
+            # Equal clients share their work, but not these two.
+            asking, client = (self.client(max_kbps=max_kbps, provisional=wish) for wish in (True, False))
+            self.hear(asking)
+            self.hear(client)
+            self.windows(4)
+            self.assertEqual(times(self.hear(asking)), [1, 2, 3, 4])
+            [began] = self.hear(client)
+            self.assertEqual((began["type"], began["open"], bool(began["reason"])), ("log_stall", True, True))
+            self.store()
+            ended, *stored = self.hear(client)
+            self.assertEqual((ended, times(stored)), ({"type": "log_stall", "open": False}, [1, 2, 3, 4]))
+
     def test_the_filter_applies(self) -> None:
         client = self.client(by=Filter.of(["Wal"]))
         self.windows(3)

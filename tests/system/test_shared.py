@@ -227,6 +227,7 @@ class DownTests(SharedCase):
         # An ack does not wait until other daemons have read the events.
         two.wait_for_stats(lambda stats: stats["total_events_received"] == 10)
         mine, others = self.watch(one), self.watch(two)
+        plain = self.watch(one, "?json=true&state=false&types=wal")
         self.server.kill()
         node.send(numbered(10, 10))
         shown = hear(mine)
@@ -239,8 +240,17 @@ class DownTests(SharedCase):
         node.send(numbered(20, 10))
         self.assertEqual(numbers(hear(mine)["data"]["events"]), list(range(20, 30)))
         self.assertEqual(one.get("/api/stats")[1]["publishers"][0]["stored_through"], 10)
+        began = hear(plain)
+        self.assertEqual((began["type"], began["open"]), ("log_stall", True))
+        self.assertIn("Redis", began["reason"])
         self.server.start()
         node.wait_stored()
+        events, is_stalled = [], True
+        while len(events) < 20 or is_stalled:
+            message = hear(plain)
+            is_stalled = message.get("open", is_stalled)
+            events += numbers(message["data"]["events"]) if message["type"] == "batch" else []
+        self.assertEqual(events, list(range(10, 30)))
         # Clients of the first daemon receive the events again, with a position; the others for the first time.
         for ws in (mine, others):
             events, is_provisional = [], False

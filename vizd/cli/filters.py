@@ -15,6 +15,7 @@ from vizd.cli.options import Command
 from vizd.cli.output import Output
 from vizd.cli.text import without_isolates
 from vizd.client.api import Api
+from vizd.client.errors import DaemonError
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.selection import ID_EXCLUSION, KIND_EXCLUSION, MAX_ID, IdSelection, KindSelection, split_list
 
@@ -211,7 +212,14 @@ async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[
 
 async def _resolve_nodes(output: Output, api: Api, words: Sequence[str]) -> list[int | str]:
     """Return the numbers of the nodes that a user has typed."""
-    names = await read_node_names(api)
+    try:
+        names = await read_node_names(api)
+    except DaemonError as error:
+        numbers = [_parse_id(_NUMBERED_NODE, typed.removeprefix(ID_EXCLUSION)) for typed in words]
+        if not error.is_refusal or None in numbers:
+            raise
+        # Numbers need no names, which a proxy may refuse.
+        return [_keep_exclusion(typed, number or 0) for typed, number in zip(words, numbers, strict=True)]
     labels = distinct_labels(names, await read_labels(api))
     nodes = []
     for typed in words:

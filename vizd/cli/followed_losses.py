@@ -1,7 +1,7 @@
 """Warns in ``tail`` and ``history --follow`` when a node loses events. The live stream has no message for that."""
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NoReturn
 
 from vizd.cli.followed_names import FollowedNames
@@ -19,8 +19,13 @@ _SETTLE_MS = 2_000
 _SECOND_MS = 1_000
 
 
-async def warn_about_losses(output: Output, api: Api, selected: FollowedNames, from_ms: int) -> NoReturn:
-    """Report each loss of the selected nodes since a time once, until cancelled. ``output.clock`` must be set."""
+async def warn_about_losses(
+    output: Output, api: Api, selected: FollowedNames, from_ms: int, on_refusal: Callable[[DaemonError], None]
+) -> NoReturn:
+    """Report each loss of the selected nodes since a time once, until cancelled. ``output.clock`` must be set.
+
+    :param on_refusal: is called after each request that a proxy, or the daemon, has refused.
+    """
     # A loss has the time at which its window starts, which can be a second earlier.
     from_ms -= _SECOND_MS
     # The daemon counts losses in whole seconds, so ranges with such ends have none in common.
@@ -33,8 +38,10 @@ async def warn_about_losses(output: Output, api: Api, selected: FollowedNames, f
             continue
         try:
             coverage = await api.coverage(from_ms=from_ms, to_ms=to_ms)
-        except DaemonError:
+        except DaemonError as error:
             # The stream reports a lost connection, and the next request includes this time.
+            if error.is_refusal:
+                on_refusal(error)
             continue
         # A stale daemon may still store windows of this time.
         if "stale" not in coverage:

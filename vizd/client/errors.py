@@ -84,6 +84,11 @@ class DaemonError(Exception):
         self.retryable = retryable
         self.retry_after_s = retry_after_s
 
+    @property
+    def is_refusal(self) -> bool:
+        """Whether a server has answered with a status that a later attempt would get too."""
+        return self.status is not None and not self.retryable
+
 
 def from_refusal(
     where: str, status: int, body: bytes, retry_after: str | None = None, location: str = ""

@@ -20,7 +20,7 @@ __all__ = ["ESSENTIAL_PARAMETERS", "Subscription", "SubscriptionState", "encode_
 
 _FILTER_FIELDS = ("nodes", "types", "shards")
 _NUMBER_FIELDS = ("max_kbps", "max_lag_ms", "interval_ms")
-_FLAG_FIELDS = ("findings", "json", "incidents")
+_FLAG_FIELDS = ("findings", "json", "incidents", "provisional")
 ESSENTIAL_PARAMETERS = (*_FILTER_FIELDS, "position")
 """Without one of these, a client would receive events that it has excluded, or miss events without a gap."""
 _MAX_EARLIER_FILTERS = 100
@@ -65,6 +65,7 @@ class Subscription:
     :ivar json: use JSON instead of MessagePack, so that people can read the messages.
     :ivar incidents: whether to receive incidents and the summary.
     :ivar interval_ms: receive the events of this time in one message, instead of one for each window.
+    :ivar provisional: while the log stalls, receive events before they are stored, and again afterwards.
     """
 
     nodes: Sequence[int | str] = ()
@@ -78,6 +79,7 @@ class Subscription:
     json: bool = False
     incidents: bool = False
     interval_ms: int | None = None
+    provisional: bool = False
 
     def __post_init__(self) -> None:
         for name in _FILTER_FIELDS:

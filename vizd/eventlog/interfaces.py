@@ -14,7 +14,7 @@ from zope.interface import Attribute, Interface, implementer
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
 
-__all__ = ["EPOCH_BYTES", "ILog", "IStalling", "Stall", "Trimmed", "UnusableDirectory", "as_stalling"]
+__all__ = ["NEVER_STALLING", "EPOCH_BYTES", "ILog", "IStalling", "Stall", "Trimmed", "UnusableDirectory", "as_stalling"]
 
 EPOCH_BYTES = 8
 """The length of ``ILog.epoch``."""
@@ -176,10 +176,11 @@ class _NeverStalling:
         pass
 
 
-_NEVER_STALLING = _NeverStalling()
+NEVER_STALLING: IStalling = _NeverStalling()
+"""Also for a reader that is not to see the waiting windows of a log."""
 
 
 def as_stalling(log: ILog) -> IStalling:
     """Return ``log``, or an object that never stalls if ``log`` does not provide ``IStalling``."""
     # Calling a zope interface returns the first argument if that provides the interface, and else the second.
-    return IStalling(log, _NEVER_STALLING)
+    return IStalling(log, NEVER_STALLING)

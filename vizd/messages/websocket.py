@@ -23,6 +23,7 @@ __all__ = [
     "Gap",
     "HistoryEnd",
     "Loss",
+    "LogStall",
     "Pong",
     "PositionAt",
     "Windows",
@@ -89,7 +90,9 @@ class Batch(_Message, tag="batch", frozen=True, kw_only=True):
     position: Annotated[PositionText | None, IF_SET, "where a later connection can continue after this batch"] = None
     snapshot: Annotated[bool, IF_SET, "the newest event of each key, as of window_end"] = False
     history: _InHistory = False
-    provisional: Annotated[bool, IF_SET, "not stored yet: the events are sent again with a position"] = False
+    provisional: Annotated[
+        bool, IF_SET, "only with `provisional=true`; not stored yet: the events are sent again with a position"
+    ] = False
     truncated: Annotated[bool, IF_SET, "the state is not complete"] = False
     sent: Annotated[int | None, IF_SET, "with a budget: the number of events in the batch"] = None
     of: Annotated[int | None, IF_SET, "with a budget: the number of events since the previous batch"] = None
@@ -115,6 +118,13 @@ class PositionAt(_Message, tag="position", frozen=True, kw_only=True):
     """The current position of the stream, if no event has passed the filter for some time."""
 
     position: PositionText
+
+
+class LogStall(_Message, tag="log_stall", frozen=True, kw_only=True):
+    """The daemon cannot store events, so no new ones arrive; or it can again. Not with `provisional=true`."""
+
+    open: Annotated[bool, "false: the stall has ended, and the events that have waited follow"]
+    reason: Annotated[str | None, IF_SET, "its cause, for people"] = None
 
 
 class Pong(_Message, tag="pong", frozen=True, kw_only=True):
@@ -178,5 +188,17 @@ class FindingUpdate(_Message, tag="finding", frozen=True, kw_only=True):
     positions: Annotated[list[PositionText], "after the first and the last windows that show the problem"] = []
 
 
-FromDaemon = Connected | Batch | Gap | PositionAt | Pong | Error | HistoryEnd | FindingUpdate | IncidentUpdate | Summary
+FromDaemon = (
+    Connected
+    | Batch
+    | Gap
+    | PositionAt
+    | LogStall
+    | Pong
+    | Error
+    | HistoryEnd
+    | FindingUpdate
+    | IncidentUpdate
+    | Summary
+)
 """Any message of the daemon. msgspec tells them apart by their field ``type``."""

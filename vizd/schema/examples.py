@@ -33,6 +33,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
         },
         "position": _POSITION,
     },
+    "log_stall": {"open": True, "reason": "Redis does not answer"},
     "pong": {"timestamp_ms": 1765000000123},
     "error": {"message": "unknown type 'stop': use one of filter, pause, resume, ...", "code": "unknown_type"},
     "gap": {

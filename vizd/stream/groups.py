@@ -108,10 +108,10 @@ class ClientGroup:
                 self._send_frame(frame)
                 sent_bytes += len(frame.payload)
                 if sent_bytes >= MAX_BYTES_PER_ITERATION:
-                    self._dissolve()
+                    self.dissolve()
                     return
         except TooFarBehind:
-            self._dissolve()
+            self.dissolve()
         except Exception as error:
             # The reader may have moved, so its clients would miss events without a gap.
             for membership in list(self._members):
@@ -133,7 +133,8 @@ class ClientGroup:
             if send is failed_send:
                 membership.client.on_send_failed(error)
 
-    def _dissolve(self) -> None:
+    def dissolve(self) -> None:
+        """Let each member continue alone."""
         for membership in list(self._members):
             membership.client.on_group_dissolved()
 
@@ -169,6 +170,11 @@ class ClientGroups:
         A group that is still due keeps its place, so each is served in turn however often this is called.
         """
         self._due.update(dict.fromkeys(self._groups.values()))
+
+    def dissolve_all(self) -> None:
+        """Let all clients continue alone, for a message that no group sends."""
+        for group in list(self._groups.values()):
+            group.dissolve()
 
     @property
     def has_due_group(self) -> bool:

@@ -3,8 +3,8 @@
 This is the usual path of an event to a dashboard. A ``LiveCursor`` uses its reader while it is near the head of the
 log, and a group of equal clients shares one reader. ``pull`` runs for each window and group, so it is hot.
 
-While the log stalls, windows wait to be stored. The reader sends them at once in provisional batches, which have no
-position, and again in ordinary batches when they are stored.
+While the log stalls, windows wait to be stored. If its client has asked for that, the reader sends them at once in
+provisional batches, which have no position, and again in ordinary batches when they are stored.
 """
 
 from collections.abc import Callable, Hashable
@@ -12,7 +12,7 @@ from copy import copy
 
 from zope.interface import implementer
 
-from vizd.eventlog.interfaces import ILog, as_stalling
+from vizd.eventlog.interfaces import NEVER_STALLING, ILog, as_stalling
 from vizd.eventlog.window import Position, Window
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_EVENTS, Frame, FrameCache, SelectedEvents, fits_in_batch
@@ -55,13 +55,16 @@ class HeadReader:
         event_filter: Filter,
         position: Position,
         interval_ms: int = 0,
+        *,
+        sends_provisional: bool = False,
     ) -> None:
         self.filter = event_filter
         self.position = position
         self.interval_ms = interval_ms
         self.is_before_state = False
         self._log = log
-        self._stalling = as_stalling(log)
+        self._sends_provisional = sends_provisional
+        self._stalling = as_stalling(log) if sends_provisional else NEVER_STALLING
         self._frames = frames
         self._encoder = encoder
         # Before the first interval, so that the first batch is not held back.
@@ -76,7 +79,7 @@ class HeadReader:
 
     @property
     def key(self) -> Hashable:
-        return HeadReader, self.filter, self._encoder.name, self.interval_ms
+        return HeadReader, self.filter, self._encoder.name, self.interval_ms, self._sends_provisional
 
     def copy(self) -> "HeadReader":
         return copy(self)

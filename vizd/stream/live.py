@@ -57,6 +57,8 @@ class LiveCursor:
         max_lag_ms: int,
         state_request: StateRequest,
         interval_ms: int = 0,
+        *,
+        sends_provisional: bool = False,
     ) -> None:
         """
         :param view: returns the state at the head.
@@ -71,7 +73,15 @@ class LiveCursor:
         self._stalling = as_stalling(log)
         self._frames = frames
         self._encoder = encoder
-        self._reader = HeadReader(log, frames, encoder, event_filter, position=log.head, interval_ms=interval_ms)
+        self._reader = HeadReader(
+            log,
+            frames,
+            encoder,
+            event_filter,
+            position=log.head,
+            interval_ms=interval_ms,
+            sends_provisional=sends_provisional,
+        )
         if max_lag_ms:
             max_lag_ms += interval_ms
         self._lag_limit = LagLimit(max_lag_ms)

@@ -18,9 +18,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.interfaces import NEVER_STALLING, ILog, as_stalling
 from vizd.eventlog.window import Page
-from vizd.messages.websocket import Connected, Error, FromDaemon, Pong
+from vizd.messages.websocket import Connected, Error, FromDaemon, LogStall, Pong
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
@@ -62,6 +62,8 @@ class Session:
         find_pending: Callable[[int], int | None] = lambda _: None,
         find_missing: FindMissing = lambda *_: {},
         on_unknown_keys: Callable[[str, list[str]], None] = lambda *_: None,
+        *,
+        reports_stalls: bool = False,
     ) -> None:
         """
         :param live: the cursor of the live stream.
@@ -70,6 +72,7 @@ class Session:
         :param must_wait: is called with the end of a history; returns whether that has to wait for its newest windows.
         :param find_pending: as for ``HistoryCursor``.
         :param on_unknown_keys: as for ``parse_message``.
+        :param reports_stalls: send ``log_stall`` when a stall of the log begins and ends.
         """
         self._updates = updates
         self._log = log
@@ -81,6 +84,8 @@ class Session:
         self._on_unknown_keys = on_unknown_keys
         self._encoder = encoder
         self._live = live
+        self._stalling = as_stalling(log) if reports_stalls else NEVER_STALLING
+        self._is_stall_reported = False
         self._history: HistoryCursor | None = None
         self._replies: deque[Frame] = deque()
         self._sent = SentCounts()
@@ -194,6 +199,8 @@ class Session:
         ``None``: there is none now. ``due_in_ms`` says when to ask again, and ``cursors`` may need a read first.
         """
         frame = None
+        if not self._replies:
+            self._report_stall()
         if self._replies:
             frame = self._replies.popleft()
         if frame is None and self._updates:
@@ -207,6 +214,14 @@ class Session:
         if frame is not None:
             self._sent.add_frame(frame)
         return frame
+
+    def _report_stall(self) -> None:
+        """Queue a message if a stall has begun or ended since the last one."""
+        stall = self._stalling.stall
+        is_stalled = stall is not None
+        if is_stalled != self._is_stall_reported:
+            self._is_stall_reported = is_stalled
+            self.send_message(LogStall(open=is_stalled, reason=stall.reason if stall else None))
 
     def join_group(self, groups: ClientGroups, send: Callable[[Frame], None], client: GroupClient) -> bool:
         """Join a group of equal clients if the client needs no messages of its own; return whether it has joined.

@@ -29,7 +29,7 @@ class SharedCase(SynchronousTestCase):
         self.addCleanup(daemon.kill)
         return daemon
 
-    def watch(self, daemon: Daemon, query: str = "?json=true&state=false&types=wal") -> Any:
+    def watch(self, daemon: Daemon, query: str = "?json=true&state=false&types=wal&provisional=true") -> Any:
         ws = daemon.watch(query)
         self.addCleanup(ws.close)
         self.assertEqual(hear(ws)["type"], "connected")

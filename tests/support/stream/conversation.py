@@ -55,6 +55,7 @@ class Conversation:
         max_kbps: int | None = None,
         streams: ConflatedStreams | None = None,
         interval_ms: int = 0,
+        provisional: bool = True,
     ) -> None:
         """
         :param projection: the state of ``log``, for a client that requests it.
@@ -66,12 +67,18 @@ class Conversation:
         projection = Projection(0) if projection is None else projection
         frames = frames or FrameCache(log.epoch)
         if max_kbps is None:
-            self.cursor: Any = LiveCursor(log, projection.view, frames, encoder, by, max_lag_ms, state, interval_ms)
+            self.cursor: Any = LiveCursor(
+                log, projection.view, frames, encoder, by, max_lag_ms, state, interval_ms, sends_provisional=provisional
+            )
         else:
             if streams is None:  # Without readers, ``streams`` is empty and therefore false.
                 streams = ConflatedStreams(ConflationSource(log, frames, projection.view, projection.are_newest))
-            self.cursor = BudgetCursor(log, streams, encoder, by, max_kbps, state, interval_ms)
-        self.session = Session(log, frames, encoder, self.cursor, history_refusal=history_refusal)
+            self.cursor = BudgetCursor(
+                log, streams, encoder, by, max_kbps, state, interval_ms, sends_provisional=provisional
+            )
+        self.session = Session(
+            log, frames, encoder, self.cursor, history_refusal=history_refusal, reports_stalls=not provisional
+        )
         self.now_ms = now_ms
         self._loads = json.loads if encoder is JSON else msgpack.unpackb
         self.session.start_stream(Connected(version="test"), position, now_ms)

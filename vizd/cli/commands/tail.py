@@ -25,7 +25,7 @@ from vizd.cli.running import run_to_end
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Batch, Connected, Disconnected, Error, Event, Gap, PositionAt
+from vizd.client.messages import Batch, Connected, Disconnected, Error, Event, Gap, LogStall, PositionAt
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
 
@@ -36,6 +36,7 @@ NAMES_INTERVAL_S = 5.0
 node causes a request at once, but at most one in this time. Until then, it is shown by its number."""
 _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
 """The fields of a gap in ``/api/history``. A gap of the live stream is printed with the same fields."""
+_STALL_TEXT = "the daemon cannot store events now; new events are shown when they are stored"
 _SKIPPING_REASONS = ("restart", "slow")
 """After a gap with one of these reasons, the stream skips windows that the log may have."""
 
@@ -68,9 +69,16 @@ async def print_stream(
     output = Output(options.is_json)
     async with options.api() as api:
         printer = _StreamPrinter(output, api, fills_restarts=fills_restarts)
-        await printer.load_names()
-        if start is None and not output.node_names:
-            output.print_next_steps(api.address.url)
+        try:
+            await printer.load_names()
+        except DaemonError as error:
+            if not error.is_refusal:
+                raise
+            # A proxy may pass on only the stream. If that is refused too, its error is the only one to show.
+            printer.coverage_refusal = error
+        else:
+            if start is None and not output.node_names:
+                output.print_next_steps(api.address.url)
         filter_lists = await resolve_filter(output, api, filter_options)
         last_events = LastEvents(api, filter_lists)
         from_ms = await resolve_time(api, start)
@@ -102,10 +110,13 @@ class _StreamPrinter:
 
     :ivar reached_ms: the end of the last printed window; before the first, that of the last window with events before
         the stream. The daemon's clock can't stand for it: the open window has started earlier, and is still to come.
+    :ivar coverage_refusal: why the first request for the names has failed; ``None``: it has not.
     """
 
     def __init__(self, output: Output, api: Api, *, fills_restarts: bool) -> None:
         self.reached_ms = 0
+        self.coverage_refusal: DaemonError | None = None
+        self._has_warned_of_refusal = False
         self._output = output
         self._api = api
         self._fills_restarts = fills_restarts
@@ -113,8 +124,6 @@ class _StreamPrinter:
         """When the last request for the names has ended, by ``time.monotonic``."""
         self._new_node_at_s = -math.inf
         """When an unknown node has last caused such a request."""
-        self._is_stalled = False
-        """Whether the last batch was provisional. The user has then been told that the daemon can't store events."""
         self._loss_warnings: asyncio.Task[None] | None = None
 
     async def load_names(self) -> None:
@@ -166,12 +175,14 @@ class _StreamPrinter:
                         return None
                     case Gap():
                         self._print_gap(message)
+                    case LogStall(open=True):
+                        self._output.print_message(_STALL_TEXT)
                     case Disconnected():
                         self._output.print_disconnected(message)
                     case Error():
                         raise DaemonError(f"{self._api.address.url}: {message.message}")
                 # While no event passes the filter, a position arrives every few seconds.
-                has_advanced = isinstance(message, Batch | PositionAt) and not self._is_stalled
+                has_advanced = isinstance(message, Batch | PositionAt)
                 if has_advanced and (catch_up := await selected.renew(self.reached_ms)):
                     return catch_up
         return None
@@ -185,8 +196,16 @@ class _StreamPrinter:
         if selected.subscription.position is None:
             self.reached_ms = connected.newest_timestamp_ms or 0
         selected.start_at(self.reached_ms)
-        warning = warn_about_losses(self._output, self._api, selected, from_ms=clock.now_ms())
+        if self.coverage_refusal is not None:
+            self._warn_of_refusal(self.coverage_refusal)
+        warning = warn_about_losses(self._output, self._api, selected, clock.now_ms(), self._warn_of_refusal)
         self._loss_warnings = asyncio.create_task(warning)
+
+    def _warn_of_refusal(self, error: DaemonError) -> None:
+        """Say once what the command lacks without ``/api/coverage``."""
+        if not self._has_warned_of_refusal:
+            self._has_warned_of_refusal = True
+            self._output.print_warning(f"cannot report lost events, or look up the names of nodes: {error}")
 
     def _print_restart_gap(self, restart: Restart) -> None:
         """Print the gap between two logs, whose numbers of windows and events are not known."""
@@ -199,12 +218,6 @@ class _StreamPrinter:
         self._output.print_gap({name: getattr(gap, name) for name in _GAP_FIELDS}, remark)
 
     async def _print_batch(self, batch: Batch, last_events: LastEvents) -> None:
-        """Print the events of a batch. A provisional batch is skipped, because the daemon sends its events again."""
-        if batch.provisional and not self._is_stalled:
-            self._output.print_message("the daemon cannot store events now; new events are shown when they are stored")
-        self._is_stalled = batch.provisional
-        if batch.provisional:
-            return
         await self._print_events(await last_events.new_events_of(batch))
         self.reached_ms = batch.data.window_end
 

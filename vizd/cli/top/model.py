@@ -148,8 +148,8 @@ class Model:
             self.incidents[message.id] = cast(Incident, msgspec.structs.asdict(message))
 
     def _process_batch(self, batch: Batch, now_ms: int) -> None:
-        # A history is not the present, and provisional events are sent again when they are stored.
-        if batch.history or batch.provisional:
+        # A history is not the present.
+        if batch.history:
             return
         if batch.snapshot:
             self.is_truncated = batch.truncated

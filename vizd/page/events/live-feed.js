@@ -28,7 +28,8 @@ export class LiveFeed {
     // A file gets no new events.
     if (page.time.file) return;
     const given = Object.entries(query).filter(([, list]) => list);
-    const parameters = new URLSearchParams([...given, ["json", "true"], ["state", "false"], ["max_kbps", MAX_KBPS]]);
+    const fixed = { json: "true", state: "false", max_kbps: MAX_KBPS, provisional: "true" };
+    const parameters = new URLSearchParams([...given, ...Object.entries(fixed)]);
     this.#connection = new Connection(parameters, { message: (message) => this.#receive(message), status: () => {} });
     this.#connection.open();
   }

@@ -1,16 +1,17 @@
-"""Live streams for clients with a budget. Clients with the same filter, encoding, budget and interval share one.
+"""Live streams for clients with a budget. Clients with the same options share one.
 
     log ─▶ Backlog: the events that wait ─▶ a batch that fits the budget ─▶ BatchBuffer ─▶ readers
 
 A stream follows the head of the log. It has no timer of its own: it advances when a reader calls ``read_windows``. Each
 batch is made once, and each reader takes the batches in order. A reader that falls behind the buffer has to leave, and
-joins again at the head. While the log stalls, the windows that wait to be stored go through a second backlog.
+joins again at the head. Provisional batches, of windows that wait to be stored, go through a second backlog.
 
 Invariants (``docs/reference/websocket.md``, "Budgets"): each event is counted, and each transition is sent.
 """
 
 from collections.abc import Callable
 
+from vizd.eventlog.interfaces import NEVER_STALLING
 from vizd.eventlog.window import Position, Window
 from vizd.stream.budget.backlog import Backlog
 from vizd.stream.budget.batch_buffer import BatchBuffer
@@ -58,6 +59,7 @@ class ConflatedStream:
         encoder: IEncoder,
         budget: StreamBudget,
         interval_ms: int,
+        sends_provisional: bool,
         now_ms: float,
         max_waiting_keys: Callable[[], int],
         on_left: Callable[[], object],
@@ -72,6 +74,7 @@ class ConflatedStream:
         self.budget = budget
         self.reader_count = 0
         self._source = source
+        self._stalling = source.stalling if sends_provisional else NEVER_STALLING
         self._filter = event_filter
         self._encoder = encoder
         self._interval_ms = interval_ms
@@ -146,7 +149,7 @@ class ConflatedStream:
         if are_counts_overdue and self.budget.allows_empty_batch(now_ms):
             self._make_batch(self._backlog, now_ms)
 
-        if self._source.stalling.stall is None:
+        if self._stalling.stall is None:
             # Provisional events that still wait are dropped. They are read again from the log.
             self._provisional = Backlog(log.head, is_provisional=True)
         else:
@@ -160,7 +163,7 @@ class ConflatedStream:
     def _next_provisional_window(self) -> Window | None:
         """Return the next window that waits to be stored, while the log stalls."""
         last_read_seq = max(self._provisional.position.seq, self.position.seq)
-        return self._source.stalling.waiting_window_after(last_read_seq)
+        return self._stalling.waiting_window_after(last_read_seq)
 
     def _restart_at_head(self) -> None:
         """Continue at the head: the next windows are no longer in memory, so no reader can follow."""
@@ -253,7 +256,7 @@ class ConflatedStreams:
     def __init__(self, source: ConflationSource) -> None:
         self.source = source
         self.on_created: Callable[[], object] | None = None
-        self._streams: dict[tuple[Filter, str, int, int], ConflatedStream] = {}
+        self._streams: dict[tuple[Filter, str, int, int, bool], ConflatedStream] = {}
 
     def __len__(self) -> int:
         return len(self._streams)
@@ -277,6 +280,8 @@ class ConflatedStreams:
         now_ms: float,
         previous_budget: ByteBudget | None = None,
         interval_ms: int = 0,
+        *,
+        sends_provisional: bool = False,
     ) -> ConflatedStream:
         """Return the stream with these options, made if necessary.
 
@@ -284,7 +289,7 @@ class ConflatedStreams:
 
         :param previous_budget: what the reader was sent recently by other streams. A new stream takes it into account.
         """
-        key = event_filter, encoder.name, kbps, interval_ms
+        key = event_filter, encoder.name, kbps, interval_ms, sends_provisional
         stream = self._streams.get(key)
         if stream is None:
             stream = ConflatedStream(
@@ -293,6 +298,7 @@ class ConflatedStreams:
                 encoder=encoder,
                 budget=StreamBudget(kbps, self.source.frames, encoder, previous_budget),
                 interval_ms=interval_ms,
+                sends_provisional=sends_provisional,
                 now_ms=now_ms,
                 max_waiting_keys=lambda: self.max_waiting_keys,
                 on_left=lambda: self._streams.pop(key),

@@ -71,6 +71,8 @@ class BudgetCursor:
         kbps: int,
         state_request: StateRequest,
         interval_ms: int = 0,
+        *,
+        sends_provisional: bool = False,
     ) -> None:
         """
         :param interval_ms: at most one batch is made in each interval of this length; 0: no limit.
@@ -83,6 +85,7 @@ class BudgetCursor:
         self._streams = streams
         self._encoder = encoder
         self._interval_ms = interval_ms
+        self._sends_provisional = sends_provisional
         self._position_sent_ms = 0.0
         self._is_shutting_down = False
         self._budget = ClientBudget(kbps)
@@ -275,6 +278,7 @@ class BudgetCursor:
             now_ms=now_ms,
             previous_budget=self._budget.previous_stream_budget,
             interval_ms=self._interval_ms,
+            sends_provisional=self._sends_provisional,
         )
         join_point = stream.add_reader(now_ms)
         reader = BudgetReader(

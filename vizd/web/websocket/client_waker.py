@@ -57,11 +57,16 @@ class ClientWaker:
         self._scheduled_group_wake: IDelayedCall | None = None
         self._next_slice: IDelayedCall | None = None
         log.listen(self._on_append)
-        # A log that stalls appends nothing, but clients may receive its windows as provisional batches.
-        as_stalling(log).listen_stalled(self.schedule_wake)
+        # A log that stalls appends nothing, but clients learn of the stall, or receive provisional batches.
+        self._stalling = as_stalling(log)
+        self._was_stalled = False
+        self._stalling.listen_stalled(self.schedule_wake)
 
     def add_client(self, client: ConnectedClient) -> None:
         """Wake ``client`` individually from now on."""
+        if not self._clients:
+            # Without clients there are no wakes, which would have kept this up to date.
+            self._was_stalled = self._stalling.stall is not None
         self._clients.add(client)
         self._woken_individually[client] = None
 
@@ -105,6 +110,10 @@ class ClientWaker:
             if update_count != self._update_count:
                 self._update_count = update_count
                 call_each(self._woken_by_updates, lambda client: client.leave_group())
+        is_stalled = self._stalling.stall is not None
+        if is_stalled != self._was_stalled:
+            self._was_stalled = is_stalled
+            self.groups.dissolve_all()
         # A client that is still due keeps its place.
         self._due.update(self._woken_individually)
         self._wake_groups()

@@ -128,6 +128,7 @@ class Dashboard:
             find_pending=parts.open_ranges.pending_from_ms,
             find_missing=parts.missing_fields,
             on_unknown_keys=self._log_unknown_keys,
+            reports_stalls=not options.provisional,
             encoder=options.encoder,
             live=options.create_cursor(parts),
             updates=parts.updates.for_client(options.encoder, findings=options.findings, incidents=options.incidents),

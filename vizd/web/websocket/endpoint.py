@@ -71,6 +71,7 @@ _INTERVAL = number(
     maximum=MAX_INTERVAL_MS,
 )
 _PAUSED = flag("paused", "start as after a pause message")
+_PROVISIONAL = flag("provisional", "while the log stalls, also send the events that are not stored yet")
 _FINDINGS = flag("findings", "also send findings")
 _INCIDENTS = flag("incidents", "also send incidents and the summary")
 
@@ -84,7 +85,19 @@ class EventsEndpoint(ApiEndpoint[StreamParts]):
         path="/ws/events",
         name="events",
         summary="The live stream",
-        parameters=(_JSON, *FILTER, _POSITION, _STATE, _MAX_KBPS, _MAX_LAG, _INTERVAL, _PAUSED, _FINDINGS, _INCIDENTS),
+        parameters=(
+            _JSON,
+            *FILTER,
+            _POSITION,
+            _STATE,
+            _MAX_KBPS,
+            _MAX_LAG,
+            _INTERVAL,
+            _PAUSED,
+            _FINDINGS,
+            _INCIDENTS,
+            _PROVISIONAL,
+        ),
     )
 
     def __init__(self, parts: StreamParts) -> None:
@@ -128,7 +141,8 @@ def _read_options(query: Query) -> ConnectionOptions:
         incidents=query[_INCIDENTS],
         paused=query[_PAUSED],
         interval_ms=query[_INTERVAL] or 0,
-        may_send_filter=query.names <= {_JSON.name},
+        provisional=query[_PROVISIONAL],
+        may_send_filter=query.names <= {_JSON.name, _PROVISIONAL.name},
     )
 
 

@@ -24,6 +24,7 @@ class ConnectionOptions:
     :ivar incidents: also send incidents and the summary.
     :ivar paused: start as after a ``pause`` message.
     :ivar interval_ms: send at most one batch in this time; 0: no limit.
+    :ivar provisional: while the log stalls, send the waiting windows instead of a ``log_stall`` message.
     :ivar may_send_filter: the URL says nothing about the stream, so the first message of the client may be its filter.
     """
 
@@ -37,6 +38,7 @@ class ConnectionOptions:
     incidents: bool = False
     paused: bool = False
     interval_ms: int = 0
+    provisional: bool = False
     may_send_filter: bool = False
 
     def create_cursor(self, parts: StreamParts) -> ICursor:
@@ -50,6 +52,7 @@ class ConnectionOptions:
                 kbps=self.max_kbps,
                 state_request=self.state,
                 interval_ms=self.interval_ms,
+                sends_provisional=self.provisional,
             )
         return LiveCursor(
             log=parts.log,
@@ -60,4 +63,5 @@ class ConnectionOptions:
             max_lag_ms=self.max_lag_ms,
             state_request=self.state,
             interval_ms=self.interval_ms,
+            sends_provisional=self.provisional,
         )
