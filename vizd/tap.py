@@ -25,6 +25,7 @@ from vizd.config.options import OPTIONS, Config, Option
 from vizd.config.start_checks import directory_warnings, receiver_severities, start_problem
 from vizd.config.unknown_options import unknown_option_hint
 from vizd.daemon.garbage_collection import GarbageCollection
+from vizd.daemon.installation import has_run_before
 from vizd.daemon.process_end import STOP_LIMIT_S, exit_after
 from vizd.daemon.reactor_clock import install_reactor_clock
 from vizd.daemon.signals import Signals
@@ -259,11 +260,12 @@ def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
     from vizd.daemon.notifications import create_memory
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
-    from vizd.eventlog.redis.cluster_name import OtherCluster
+    from vizd.eventlog.redis.connection import UnsuitableDatabase
     from vizd.eventlog.redis.connector import Connector
     from vizd.service import CannotStart, Vizd, create_incident_dir
 
     assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
+    is_new_installation = not has_run_before(config)
     create_incident_dir(config)
     supervisor = SupervisorNotifier(os.environ, reactor)
     # All these daemons share it, so that a new one does not repeat the notifications of the last.
@@ -273,14 +275,22 @@ def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials
         return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
 
     def on_failure(error: BaseException) -> None:
-        _exit_with_error(CannotStart(str(error)) if isinstance(error, OtherCluster) else error)
+        _exit_with_error(CannotStart(str(error)) if isinstance(error, UnsuitableDatabase) else error)
 
     certificate = credentials.redis_certificate
     add_certificate = certificate.add_to if certificate else None
+    connector = Connector(
+        config.redis_url,
+        credentials.redis_ca,
+        reactor,
+        add_certificate,
+        config.cluster_name,
+        is_new_installation=is_new_installation,
+    )
     return SharedLogDaemon(
         config=config,
         reactor=reactor,
-        connector=Connector(config.redis_url, credentials.redis_ca, reactor, add_certificate, config.cluster_name),
+        connector=connector,
         supervisor=supervisor,
         create_daemon=create_daemon,
         on_failure=on_failure,

@@ -533,7 +533,9 @@ class ClusterNameTests(SharedCase):
         self.redis()
         self.daemon().end()
         self.daemon("--cluster-name=prod-ü").end()
-        self.daemon().end()
+        ended = run_to_end(f"--redis-url={self.server.url}", "--port=0", "--grpc-port=0")
+        self.assertEqual(ended.returncode, 1)
+        self.assertRegex(ended.stderr, r"^vizd: .*'prod-ü', but this daemon has no --cluster-name")
         self.daemon("--cluster-name=prod-ü").end()
         before = self.server.ask("XLEN", STREAM), self.server.ask("DBSIZE")
         ended = run_to_end(f"--redis-url={self.server.url}", "--cluster-name=staging", "--port=0", "--grpc-port=0")
@@ -556,6 +558,17 @@ class ClusterNameTests(SharedCase):
         self.assertEqual(daemon.get("/ready")[0], 503)
         self.assertEqual(self.server.ask("XLEN", STREAM), window_count)
 
+    def test_a_name_locks_out_only_the_daemons_without_one_that_have_not_joined_yet(self) -> None:
+        self.redis()
+        running = self.daemon()
+        self.daemon("--cluster-name=prod").end()
+        self.server.kill()
+        late = self.daemon()
+        running.wait_until_degraded("Redis")
+        self.server.start()
+        late.wait_until_degraded("belongs to the cluster 'prod'")
+        running.wait_until(lambda: running.get("/ready")[0] == 200)
+
     def test_the_name_is_stored_when_redis_takes_writes_again(self) -> None:
         self.redis()
         self.daemon().end()
@@ -564,6 +577,38 @@ class ClusterNameTests(SharedCase):
         daemon.wait_until_degraded("NOREPLICAS")
         self.server.ask("CONFIG", "SET", "min-replicas-to-write", "0")
         daemon.wait_until(lambda: self.server.ask("GET", CLUSTER_NAME).strip() == "prod")
+
+
+class EvictionTests(SharedCase):
+    """Redis has a policy that deletes any key."""
+
+    def test_only_a_new_installation_is_refused(self) -> None:
+        server = self.redis("--maxmemory-policy", "allkeys-lru")
+        directory = Path(self.mktemp()).absolute()
+        (directory / "lost+found").mkdir(parents=True)
+        options = (f"--default-data-dir={directory}", "--keep-incidents-days=0", "--cluster-name=prod")
+        for _ in range(2):
+            ended = run_to_end(f"--redis-url={server.url}", *options, "--port=0", "--grpc-port=0")
+            self.assertEqual(ended.returncode, 1)
+            self.assertRegex(ended.stderr, "^vizd: Redis has the maxmemory-policy allkeys-lru, .* set it to noeviction")
+
+        server.ask("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+        first = self.daemon(*options)
+        self.assertEqual(first.get("/health")[1]["status"], "ok")
+        first.end()
+
+        server.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+        self.daemon("--cluster-name=prod").end()
+        server.ask("FLUSHALL")
+        after_eviction = self.daemon(*options)
+        _, health = after_eviction.get("/health")
+        self.assertEqual(health["reasons"], health["warnings"])
+        self.assertIn("allkeys-lfu", health["warnings"][0])
+        self.assertEqual(after_eviction.get("/ready")[0], 200)
+
+    def test_a_server_that_hides_its_policy_is_accepted(self) -> None:
+        self.redis("--maxmemory-policy", "allkeys-lru").ask("ACL", "SETUSER", "default", "-info")
+        self.assertEqual(self.daemon().get("/health")[1]["status"], "ok")
 
 
 class RedisAccessTests(SharedCase):

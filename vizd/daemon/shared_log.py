@@ -18,12 +18,12 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd.config.options import Config
+from vizd.daemon.installation import record_run
 from vizd.daemon.log_service import create_folds
 from vizd.daemon.systemd import LOADING_INTERVAL_S, SupervisorNotifier
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.keyframe import STATE
-from vizd.eventlog.redis.cluster_name import OtherCluster
-from vizd.eventlog.redis.connection import RedisError
+from vizd.eventlog.redis.connection import RedisError, UnsuitableDatabase
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.reader import LogReplaced
@@ -65,7 +65,7 @@ async def open_shared_log(
     :param monotonic: a monotonic clock, in seconds.
     :param connector: makes the connections to Redis; ``None``: one that trusts the authorities of the machine.
     :param is_first: the process is starting, and has had no log before.
-    :raises OtherCluster: the database belongs to another cluster, and ``is_first`` is true.
+    :raises UnsuitableDatabase: the daemon must not use the database, and ``is_first`` is true.
     """
     assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
     connector = connector or Connector(config.redis_url, None, reactor, cluster_name=config.cluster_name)
@@ -74,7 +74,7 @@ async def open_shared_log(
             starting_point = await _read_starting_point(connector, config.buffer_bytes, reactor)
         except RedisError as error:
             # A daemon that has been running stays, so that it can report that it stores nothing.
-            if is_first and isinstance(error, OtherCluster):
+            if is_first and isinstance(error, UnsuitableDatabase):
                 raise
             # The log reports errors of the connection itself, until Redis is available.
             empty = StartingPoint(secrets.token_bytes(EPOCH_BYTES))
@@ -221,6 +221,8 @@ class SharedLogDaemon(MultiService):
         is_first = True
         while True:
             shared = await self._open_log(config, is_first=is_first)
+            if is_first:
+                record_run(config)
             is_first = False
             daemon = self._create_daemon(config, shared)
             daemon.setServiceParent(self)

@@ -113,6 +113,7 @@ class BaseLog:
     - Seal: ``_count_next_block`` says how many windows to compress; then ``_prepare_segment`` and ``_add_block``.
     """
 
+    warning: str | None = None
     peer_lag_s = 0.0
     is_lagging = False
 

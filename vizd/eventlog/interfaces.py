@@ -14,7 +14,7 @@ from zope.interface import Attribute, Interface, implementer
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
 
-__all__ = ["NEVER_STALLING", "EPOCH_BYTES", "ILog", "IStalling", "Stall", "Trimmed", "UnusableDirectory", "as_stalling"]
+__all__ = ["EPOCH_BYTES", "NEVER_STALLING", "ILog", "IStalling", "Stall", "Trimmed", "UnusableDirectory", "as_stalling"]
 
 EPOCH_BYTES = 8
 """The length of ``ILog.epoch``."""
@@ -52,6 +52,7 @@ class ILog(Interface):
     oldest_event_ms: int | None = Attribute("start_ms of the oldest window with events; None if there is none.")
     newest_event_ms: int | None = Attribute("end_ms of the newest window with events; None if there is none.")
     after_pause_seq: int = Attribute("The first window after the last time in which no daemon ran, or 0.")
+    warning: str | None = Attribute("Why the store may delete the log, with the solution; None if it is safe.")
 
     peer_lag_s: float = Attribute(
         "How many seconds another daemon of the same log may be ahead. A client that comes from it with a position"

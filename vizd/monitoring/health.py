@@ -128,7 +128,7 @@ class DaemonStatus:
 
     def _warnings(self) -> list[str]:
         """Return the problems in spite of which the daemon would notice an outage."""
-        problems = [self.log_time.problem if self.log_time else None]
+        problems = [self.log_time.problem if self.log_time else None, self.log.warning]
         problems += [expiry.problem for expiry in self.expiries() if not expiry.blocks_nodes]
         problems += self.file_problems()
         problems.append(self.present.token_warning)

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from OpenSSL import crypto
+from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import deferLater
 from twisted.logger import capturedLogs, formatEvent
 
@@ -13,6 +14,7 @@ from tests.support.eventlog.redis import Logs, reactor
 from tests.support.host_names import install_hosts
 from tests.support.tcp_proxy import Proxy
 from vizd.access.client_certificate import ClientCertificate
+from vizd.eventlog.redis import eviction
 from vizd.eventlog.redis.connection import RedisError, refusal_text
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.url import parse_address
@@ -98,6 +100,19 @@ class ServerTests(Logs):
                 await connection.close()
         [line] = map(formatEvent, events)
         self.assertRegex(line, "maxmemory-policy allkeys-lru .* set it to noeviction")
+
+    async def test_the_warning_about_the_policy_ends_without_a_new_connection(self) -> None:
+        self.patch(eviction, "CHECK_INTERVAL_S", 0.01)
+        server = self.redis("--maxmemory-policy", "allkeys-lru")
+        connector = Connector(parse_address(server.url), None, reactor)
+        connection = await connector.connect()
+        self.assertIn("allkeys-lru", connector.eviction.warning)
+        watching = ensureDeferred(connector.eviction.watch(connection, reactor=reactor))
+        server.ask("CONFIG", "SET", "maxmemory-policy", "noeviction")
+        while connector.eviction.warning:
+            await deferLater(reactor, 0.01)
+        watching.addErrback(lambda _: None).cancel()
+        await connection.close()
 
     async def test_the_reason_of_a_server_with_too_many_clients_is_reported_with_its_address(self) -> None:
         for password in ("", "right"):

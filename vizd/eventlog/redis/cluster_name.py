@@ -2,30 +2,33 @@
 
 from contextlib import suppress
 
-from vizd.eventlog.redis.connection import RedisConnection, RedisError, RedisRefusal
+from vizd.eventlog.redis.connection import RedisConnection, RedisRefusal, UnsuitableDatabase
 from vizd.eventlog.redis.scripts import CLUSTER_NAME
 
-__all__ = ["OtherCluster", "claim_database"]
+__all__ = ["claim_database"]
 
 
-class OtherCluster(RedisError):
-    """The database belongs to a cluster with another name."""
+async def claim_database(connection: RedisConnection, cluster_name: str | None) -> None:
+    """Store the name in the database if it has none yet. ``None`` stores nothing.
 
-
-async def claim_database(connection: RedisConnection, cluster_name: str) -> None:
-    """Store the name in the database if it has none yet.
-
-    :raises OtherCluster: it has another one.
+    :raises UnsuitableDatabase: it has another one.
     :raises RedisError: Redis does not answer, or refuses to read.
     """
-    # A daemon also starts while Redis refuses writes. It then reconnects, and so tries again, until Redis takes them.
-    with suppress(RedisRefusal):
-        await connection.call("SET", CLUSTER_NAME, cluster_name.encode(), "NX")
+    if cluster_name is not None:
+        # A daemon also starts while Redis refuses writes. It then reconnects, and so tries again, until they succeed.
+        with suppress(RedisRefusal):
+            await connection.call("SET", CLUSTER_NAME, cluster_name.encode(), "NX")
     stored = await connection.call("GET", CLUSTER_NAME)
-    if stored is None or stored == cluster_name.encode():
+    stored_name = None if stored is None else stored.decode(errors="replace")
+    if stored_name in (None, cluster_name):
         return
-    raise OtherCluster(
-        f"the database in {connection.address} belongs to the cluster {stored.decode(errors='replace')!r}, but"
-        f" --cluster-name is {cluster_name!r}: give each cluster its own database. To rename the cluster, stop all its"
-        f" daemons, and run: redis-cli -u URL DEL '{CLUSTER_NAME}'"
+    owner = f"the database in {connection.address} belongs to the cluster {stored_name!r}"
+    if cluster_name is None:
+        raise UnsuitableDatabase(
+            f"{owner}, but this daemon has no --cluster-name (VIZD_CLUSTER_NAME): if it serves that cluster, give it"
+            " that name; otherwise give it its own database"
+        )
+    raise UnsuitableDatabase(
+        f"{owner}, but --cluster-name is {cluster_name!r}: give each cluster its own database. To rename the cluster,"
+        f" stop all its daemons, and run: redis-cli -u URL DEL '{CLUSTER_NAME}'"
     )

@@ -21,7 +21,15 @@ from zope.interface import implementer
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.util.tls_client import AddCertificate, TlsClient
 
-__all__ = ["CONNECT_TIMEOUT_S", "RedisConnection", "RedisError", "RedisRefusal", "open_connection", "refusal_text"]
+__all__ = [
+    "CONNECT_TIMEOUT_S",
+    "RedisConnection",
+    "RedisError",
+    "RedisRefusal",
+    "UnsuitableDatabase",
+    "open_connection",
+    "refusal_text",
+]
 
 CONNECT_TIMEOUT_S = 5.0
 """The limit for the TCP connection, and again for the TLS handshake. A host that drops packets gives no error."""
@@ -49,6 +57,10 @@ Redis 7.2 and newer name the user who lacks a right. Redis repeats the arguments
 
 class RedisError(Exception):
     """A command or a connection has failed. The message is for users, and contains the reason."""
+
+
+class UnsuitableDatabase(RedisError):
+    """The daemon must not use this database. One that is starting exits."""
 
 
 class RedisRefusal(RedisError):

@@ -13,10 +13,10 @@ from typing import Any, NamedTuple, TypeVar
 
 from OpenSSL import crypto
 from twisted.internet.error import ConnectError, DNSLookupError
-from twisted.logger import Logger
 
 from vizd.eventlog.redis.cluster_name import claim_database
 from vizd.eventlog.redis.connection import CONNECT_TIMEOUT_S, RedisConnection, RedisError, RedisRefusal, open_connection
+from vizd.eventlog.redis.eviction import EvictionPolicy
 from vizd.eventlog.redis.scripts import LOG
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.util.reactor_interfaces import INetworkReactor
@@ -24,8 +24,6 @@ from vizd.util.tcp_client import connect_to_host
 from vizd.util.tls_client import AddCertificate
 
 __all__ = ["SENTINEL_RIGHTS", "Connector", "moved_address", "sentinel_primaries"]
-
-_logger = Logger("vizd.connector")
 
 SENTINEL_RIGHTS = "+role +sentinel|get-master-addr-by-name"
 """The commands that the daemon sends to a Sentinel, in the syntax of an ACL."""
@@ -56,6 +54,8 @@ class Connector:
     """Opens connections to the server that stores the log.
 
     It remembers the nodes of a Redis Cluster, and tries them if the configured one fails.
+
+    :ivar eviction: whether that server may delete the log.
     """
 
     def __init__(
@@ -65,10 +65,13 @@ class Connector:
         reactor: INetworkReactor,
         add_certificate: AddCertificate | None = None,
         cluster_name: str | None = None,
+        *,
+        is_new_installation: bool = False,
     ) -> None:
         """
         :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
-        :param cluster_name: the name of the NoriKV cluster; ``None``: the database may belong to any.
+        :param cluster_name: the name of the NoriKV cluster; ``None``: it has none.
+        :param is_new_installation: nothing on this machine shows that a daemon has run before.
         """
         self.address = address
         self._cluster_name = cluster_name
@@ -76,24 +79,34 @@ class Connector:
         self._add_certificate = add_certificate
         self._reactor = reactor
         self._cluster_nodes: list[RedisAddress] = []
-        self._eviction_policy = "noeviction"
-        """The ``maxmemory-policy`` at the last connection, so that a warning is not repeated."""
+        self._is_new_installation = is_new_installation
+        self._has_joined = False
+        """Whether a database has passed the checks."""
+        self.eviction = EvictionPolicy()
 
     async def connect(self) -> RedisConnection:
         """Return a new connection to the server that stores the log, after the login.
 
-        :raises OtherCluster: the database belongs to another NoriKV cluster.
+        :raises UnsuitableDatabase: it belongs to another NoriKV cluster, or a new log would not be safe in it.
         :raises RedisError: the connection or the login failed.
         """
         connection = await self._connect_to_log()
-        if self._cluster_name is not None:
-            # Each connection is checked, because the address can lead to another server at any time.
-            try:
-                await claim_database(connection, self._cluster_name)
-            except BaseException:
-                await connection.close()
-                raise
+        try:
+            await self._check_database(connection)
+        except BaseException:
+            await connection.close()
+            raise
         return connection
+
+    async def _check_database(self, connection: RedisConnection) -> None:
+        # This is first, because a stored name would make the database look used at the next start.
+        if self._is_new_installation and not self._has_joined:
+            await self.eviction.check_new_database(connection)
+        # The address can lead to another server at any time. But a name that is stored later must not lock out a
+        # running daemon without one.
+        if self._cluster_name is not None or not self._has_joined:
+            await claim_database(connection, self._cluster_name)
+        self._has_joined = True
 
     async def _connect_to_log(self) -> RedisConnection:
         try:
@@ -179,17 +192,9 @@ class Connector:
         return None
 
     async def _inspect_server(self, connection: RedisConnection) -> None:
-        """Warn if the server may delete the log, and remember the other nodes of its cluster."""
+        """Note whether the server may delete the log, and remember the other nodes of its cluster."""
         info = await connection.read_info("default")
-        policy = info.get("maxmemory_policy", "noeviction")
-        is_new_policy = policy != self._eviction_policy
-        if is_new_policy and policy != "noeviction":
-            _logger.warn(
-                "Redis has the maxmemory-policy {policy} and may delete the log or parts of it when its memory is full:"
-                " set it to noeviction",
-                policy=policy,
-            )
-        self._eviction_policy = policy
+        self.eviction.process_info(info)
         if info.get("cluster_enabled") == "1":
             nodes = await _read_cluster_nodes(connection)
             self._cluster_nodes = [node for node in nodes if node != self.address]

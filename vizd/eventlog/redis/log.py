@@ -16,6 +16,7 @@ also ends if it has started without the state, and another daemon then stores a 
 import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
+from functools import partial
 
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IReactorTime
@@ -87,6 +88,7 @@ class RedisLog(BaseRedisLog):
         super().__init__(starting_point, origin, max_age_ms, max_bytes, parts)
         self._reactor = reactor
         self._monotonic = monotonic
+        self._eviction = connector.eviction
         self._clock = RedisClock(wall_s)
         self._connection = ReconnectingConnection(
             connector, reactor, monotonic, on_error=self._handle_error, on_replaced=self._end
@@ -151,6 +153,7 @@ class RedisLog(BaseRedisLog):
     def _start_reading(self) -> None:
         self._connection.keep_running("read", self._read_stream)
         self._connection.keep_running("read", self._reader.sentinel.watch)
+        self._connection.keep_running("read", partial(self._eviction.watch, reactor=self._reactor))
 
     async def wait_connected(self) -> None:
         """Return when Redis answers the commands that store windows. Call this after ``start``.
@@ -176,6 +179,10 @@ class RedisLog(BaseRedisLog):
         if not self._waiters.has_ended:
             await prepare_next_log(connection, why.lacking_epoch, self._check_position)
             self._waiters.note_replaced(why)
+
+    @property
+    def warning(self) -> str | None:  # type: ignore[override]  # A constant in ``MemoryLog``.
+        return self._eviction.warning
 
     # Stalls.
 
