@@ -18,6 +18,7 @@ from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.eventlog.open_range import MAX_CLIENT_AHEAD_MS, OpenRange
+from vizd.eventlog.requests import OperatorRequest
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.allowance import Allowance, CpuTimes
 from vizd.ingest.inbox import Inbox
@@ -174,6 +175,8 @@ class Coalescer(Service):
         self._divide_tick = divide_tick
         self._allowance = Allowance(coalesce_ms)
         self._loop = _TickLoop(self._run_iteration, coalesce_ms / 1000, reactor, monotonic)
+        self._requests: list[OperatorRequest] = []
+        """Those of operators, for the next window. They are not in the inbox, which only the gRPC thread may fill."""
         self._empty_ticks = 0
         """The ticks since the last one with messages."""
 
@@ -255,6 +258,21 @@ class Coalescer(Service):
                 self._loop.wake()
         return OpenRange(builder.complete_before_ms, ahead_ms)
 
+    def submit(self, request: OperatorRequest) -> None:
+        """Append a request with the next tick, however full the inbox is. The caller limits their number."""
+        self._requests.append(request)
+        self._empty_ticks = 0
+        if self._call_from_thread is not None:
+            # Not at once: waking appends a window, and the caller may be a listener of the log.
+            self._call_from_thread(self._wake)
+
+    def withdraw(self, request: OperatorRequest) -> bool:
+        """Take back a request of ``submit``. Return false if it is in a window already."""
+        if request not in self._requests:
+            return False
+        self._requests.remove(request)
+        return True
+
     # One tick.
 
     def tick(self) -> None:
@@ -275,15 +293,19 @@ class Coalescer(Service):
 
     def _move_messages(self) -> None:
         messages = self._inbox.drain_messages()
-        if messages:
+        requests = self._requests
+        self._requests = []
+        if messages or requests:
             self._empty_ticks = 0
         else:
             self._empty_ticks += 1
-        for group in self._divide_tick(messages):
+        *earlier_groups, last_group = self._divide_tick(messages)
+        for group in earlier_groups:
             self._build_window(group)
+        self._build_window(last_group, requests)
 
-    def _build_window(self, messages: _Messages) -> None:
-        self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
+    def _build_window(self, messages: _Messages, requests: Sequence[OperatorRequest] = ()) -> None:
+        self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000), requests)
 
     def _report_failure(self, why: Exception) -> None:
         """Count and log the exception that is being handled."""

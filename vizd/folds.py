@@ -22,13 +22,13 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Position, Window
-from vizd.legacy import incidents_v1, insight_v1, tables_v1
+from vizd.legacy import incidents_v1, insight_v1, silences_v1, tables_v1
 from vizd.legacy.running_compactions import with_open_spans
 from vizd.legacy.time_at_risk import with_recurrences
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
-from vizd.state.silences import Silences
+from vizd.state.silences import SILENCES_PART, Silences
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.state.timeline.fold import Timeline
@@ -48,7 +48,6 @@ _INSIGHT = "insight"
 _INCIDENTS = "incidents"
 _PUBLISHERS = "positions"
 """Stored keyframes have this name for the part, so it cannot change."""
-_SILENCES = "silences"
 _AVAILABILITY = "availability"
 
 PART_RETENTION_MS: Mapping[str, int | None] = {
@@ -58,7 +57,7 @@ PART_RETENTION_MS: Mapping[str, int | None] = {
     _INSIGHT: 0,
     _INCIDENTS: 0,
     _PUBLISHERS: 0,
-    _SILENCES: 0,
+    SILENCES_PART: 0,
     _AVAILABILITY: 0,
     STORAGE_PART: 0,
     **timeline_keyframe.RECORD_PARTS,
@@ -136,10 +135,10 @@ class Folds:
         )
         self.storage = Storage(self.cluster)
         self.insight = Insight(self.cluster, thresholds)
-        self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
+        self.silences = Silences(lambda: self.cluster.has_forgotten_simulation)
+        self.incidents = Incidents(self.cluster, self.insight, self.silences, settings.incident_end_ms)
         self.availability = Availability(self.cluster.time, self.cluster.statuses, self.incidents)
         self.publishers = StoredPublishers()
-        self.silences = Silences(lambda: self.cluster.has_forgotten_simulation)
 
     def _is_member(self, node: int) -> bool:
         return node in self.cluster.members
@@ -177,6 +176,7 @@ class Folds:
             self.storage,
             self.insight,
             self.incidents,
+            self.silences,
             self.availability.record,
         )
 
@@ -259,7 +259,7 @@ class Folds:
             _INSIGHT: self.insight.keyframe(),
             _INCIDENTS: self.incidents.keyframe(),
             _PUBLISHERS: self.publishers.keyframe(),
-            _SILENCES: self.silences.keyframe(),
+            SILENCES_PART: self.silences.keyframe(),
             _AVAILABILITY: self.availability.keyframe(),
             STORAGE_PART: self.storage.keyframe(),
             **self.timeline.keyframe(whole=whole),
@@ -290,7 +290,7 @@ class Folds:
         if not try_part(_INSIGHT, lambda: self._restore_insight(newest)):
             self.lacks_state = True
         try_part(_PUBLISHERS, lambda: self.publishers.restore(newest(_PUBLISHERS)))
-        try_part(_SILENCES, lambda: self.silences.restore(_optional_part(newest, _SILENCES)))
+        try_part(SILENCES_PART, lambda: self._restore_silences(newest, position))
         try_part(_AVAILABILITY, lambda: self.availability.restore(_optional_part(newest, _AVAILABILITY)))
         try_part(STORAGE_PART, lambda: self.storage.restore(_optional_part(newest, STORAGE_PART), position.end_ms or 0))
         for part in timeline_keyframe.RECORD_PARTS:
@@ -331,6 +331,13 @@ class Folds:
             self.insight.restore_converted(with_open_spans(stored))
         else:
             self.insight.restore(pieces, upgrade=lambda stored: with_recurrences(with_open_spans(stored)))
+
+    def _restore_silences(self, newest: _PartReader, position: Position) -> None:
+        pieces = list(_optional_part(newest, SILENCES_PART))
+        if silences_v1.codec.has_version(pieces):
+            self.silences.restore_converted(silences_v1.read_silences(pieces), position.end_ms or 0)
+        else:
+            self.silences.restore(pieces)
 
     def _restore_incidents(self, newest: _PartReader) -> None:
         pieces = list(_optional_part(newest, _INCIDENTS))

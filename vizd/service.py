@@ -16,8 +16,10 @@ from vizd import __version__
 from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config
+from vizd.daemon.actions import create_actions
 from vizd.daemon.archive import create_archive, create_opened_files
 from vizd.daemon.certificate_expiry import ExpiryWarnings
+from vizd.daemon.cluster_queries import ClusterQueries
 from vizd.daemon.context import Context
 from vizd.daemon.file_limits import SELECT_CLIENTS, raise_file_limit, uses_select
 from vizd.daemon.log_service import LogService, create_folds, open_log
@@ -156,12 +158,14 @@ class Vizd(MultiService):
         self._present = Present(folds.silences, folds.cluster)
         self._stream = self._create_stream_parts()
         self._staleness.listen(self._show_staleness)
-        self._ingest = create_ingest(context, self._storage, self._coalescer, current_stall=lambda: self.status.stall)
+        queries = ClusterQueries(folds, context.registry, lambda: self.status.stall, context.wall_ms)
+        actions = create_actions(context, log, queries, self._coalescer, lambda: self.status.is_draining)
+        self._ingest = create_ingest(context, self._storage, self._coalescer, queries, actions)
         archive = create_archive(config, self._stream, folds, lambda: parts)
         self.status: DaemonStatus = self._create_status(expiry_warnings, archive)
         heartbeat = create_heartbeat(context, folds, self._staleness, self.status, notifier)
         metrics = _create_metrics(config, folds, self.status, notifier, heartbeat)
-        parts: DaemonParts = create_parts(self._stream, folds, self._present, self.status, metrics, archive)
+        parts: DaemonParts = create_parts(self._stream, folds, self._present, self.status, metrics, archive, actions)
         opened_files = None if archive is None else create_opened_files(archive, parts, reactor)
         self._http = create_http(context, parts, opened_files, self._ingest)
         self._watch = self._create_watch()
@@ -204,6 +208,7 @@ class Vizd(MultiService):
             hosts=config.allowed_hosts,
             origins=config.allowed_origins,
             tokens=context.credentials.viewers,
+            operators=context.credentials.operators,
             trusted_proxies=config.trusted_proxies,
             refusals=context.refusals,
         )

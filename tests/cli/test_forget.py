@@ -130,28 +130,25 @@ class OptionTests(ForgetCase):
         return self.trouble("forget", "2", "--publish-token-file", "absent", *options, status=status)
 
     def test_a_certificate_needs_the_authority(self) -> None:
-        self.assertIn("need --ca", self.error("--tls-cert", "cert", "--tls-key", "key"))
+        self.assertIn("need --ca", self.error("--tls-cert", "cert", "--tls-key", "key", "--grpc", self.closed_port()))
 
     def test_the_url_of_another_host_needs_its_grpc_port(self) -> None:
-        for url in ("http://vizd.invalid:9090", "vizd.invalid", "http://[::1"):
-            self.assertIn("--grpc HOST:PORT", self.error("--url", url))
+        daemon = self.start_daemon("--interface", "127.0.0.2")
+        self.assertIn("--grpc HOST:PORT", self.error("--url", f"http://127.0.0.2:{daemon.http_port}"))
 
     def test_the_url_of_another_host_is_accepted_with_a_grpc_port(self) -> None:
         error = self.error("--url", "http://vizd.invalid", "--grpc", self.closed_port(), status=1)
         self.assertRegex(error, "UNAUTHENTICATED: .*absent")
 
-    def test_a_url_of_this_host_that_does_not_answer_is_a_warning(self) -> None:
-        done = self.vizctl("forget", "2", "--publish-token-file", "absent", "--url", self.closed_port(), status=1)
-        warning, error = done.stderr.splitlines()
-        self.assertRegex(warning, "^warning: --url does not tell .* 127.0.0.1:9091 is used, and may be another daemon$")
-        self.assertRegex(error, "UNAUTHENTICATED: .*absent")
+    def test_a_url_that_does_not_answer_does_not_lead_to_the_default_port(self) -> None:
+        for url in (self.closed_port(), "http://[::1"):
+            self.assertIn("--grpc HOST:PORT", self.error("--url", url, status=1))
 
     def test_the_grpc_port_of_a_daemon_behind_a_forwarded_port_is_not_believed(self) -> None:
         proxy = Proxy(self.start_daemon().http_port)
         self.addCleanup(proxy.close)
         url = f"http://127.0.0.1:{proxy.port}"
-        done = self.vizctl("forget", "2", "--publish-token-file", "absent", "--url", url, status=1)
-        self.assertRegex(done.stderr, "^warning: .* is forwarded to port .* 127.0.0.1:9091 is used")
+        self.assertRegex(self.error("--url", url, status=1), "is forwarded to port .* --grpc HOST:PORT")
 
 
 class SharedLogTests(ForgetCase):

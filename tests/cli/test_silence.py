@@ -117,7 +117,7 @@ class OneDaemonTests(SilenceCase):
             (("30",), "'30' is not a duration"),
             (("1M",), "'1M': M can mean a minute or a month"),
             (("8d",), "from 1s to 7d"),
-            (("off", "db-2"), "off ends all silences"),
+            (("off", "db-2"), "off ID needs a daemon with --operator-token-file"),
         ):
             self.assertIn(part, self.trouble("silence", *arguments, "--grpc", self.closed_port(), status=2))
 

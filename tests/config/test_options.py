@@ -19,6 +19,7 @@ from vizd.watch.address import NodeAddress
 
 FILES = Path(__file__).parents[1]
 TOKENS = FILES / "tokens"
+OPERATORS = FILES / "operators"
 INCIDENT = FILES / "incident_file" / "node-crash.viz"
 INVALID_FILES = ["", "no-such-file", "/", "a\0b", __file__]
 
@@ -124,6 +125,7 @@ CASES: dict[str, Case] = {
         invalid=["proxy.example", "10.0.0.0/33", "*"],
     ),
     "token-file": Case(default=None, valid={str(TOKENS): TOKENS}, invalid=INVALID_FILES),
+    "operator-token-file": Case(default=None, valid={str(OPERATORS): OPERATORS}, invalid=[*INVALID_FILES, str(TOKENS)]),
     "publish-token-file": Case(default=None, valid={str(TOKENS): TOKENS}, invalid=INVALID_FILES),
     "allow-anonymous": Case(
         default=False, valid={"true": True, "1": True, "Yes": True, "false": False, "0": False}, invalid=["", "2", "x"]

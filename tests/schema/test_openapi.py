@@ -26,6 +26,11 @@ class OpenApiTests(SynchronousTestCase):
 
     def test_every_endpoint_lists_its_error_statuses(self) -> None:
         for path, operations in self.described.document["paths"].items():
+            for method in operations.keys() - {"get"}:
+                self.assertLessEqual({"400", "401", "403", "413", "429", "503"}, set(operations[method]["responses"]))
+                self.assertEqual(operations[method]["security"], [{"token": []}])
+            if "get" not in operations:
+                continue
             statuses = set(operations["get"]["responses"])
             if path in ("/health", "/ready"):
                 self.assertEqual(statuses, {"200", "503"}, path)
@@ -42,7 +47,7 @@ class OpenApiTests(SynchronousTestCase):
 
     def test_each_parameter_with_a_fraction_is_a_double(self) -> None:
         paths = self.described.document["paths"].values()
-        parameters = [parameter for path in paths for parameter in path["get"]["parameters"]]
+        parameters = [parameter for path in paths for each in path.values() for parameter in each["parameters"]]
         formats = {each["schema"].get("format") for each in parameters if each["schema"]["type"] == "number"}
         self.assertEqual(formats, {"double"})
 

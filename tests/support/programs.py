@@ -14,6 +14,7 @@ PACKAGES = {
     "bash": "bash",
     "chromedriver": "chromium-driver",
     "chromium": "chromium",
+    "curl": "curl",
     "firefox-esr": "firefox-esr",
     "git": "git",
     "haproxy": "haproxy",

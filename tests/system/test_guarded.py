@@ -20,7 +20,11 @@ from tests.support.web.secure_client import threaded_client_context
 from vizd.config.options import OPTIONS
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse
 
-TOKENS = {"token": token_named("viewer"), "publish-token": token_named("node")}
+TOKENS = {
+    "token": token_named("viewer"),
+    "publish-token": token_named("node"),
+    "operator-token": token_named("ana") + " Ana",
+}
 
 
 class GuardedTests(SynchronousTestCase):

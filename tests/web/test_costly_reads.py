@@ -22,7 +22,9 @@ from vizd.web.site import Root
 
 COSTLY = [endpoint for endpoint in ENDPOINTS if getattr(endpoint, "is_costly", False)]
 # Those about the daemon itself need a whole daemon.
-ABOUT_THE_LOG = [endpoint for endpoint in ENDPOINTS if endpoint.__module__ != monitoring.__name__]
+ABOUT_THE_LOG = [
+    each for each in ENDPOINTS if each.__module__ != monitoring.__name__ and each.operation.method == "GET"
+]
 PRESENT = ("/api/state", "/api/shards", "/api/storage", "/api/storage/heat", "/api/storage/fsyncs")
 
 

@@ -24,9 +24,12 @@ CHECK_EVERY_S = 1.0
 class TokenHolders:
     """The open connections of one port that were accepted for a token. It is used in one thread."""
 
-    def __init__(self, tokens: TokenFile | None) -> None:
-        """:param tokens: ``None``: the port needs no token."""
-        self._tokens = tokens
+    def __init__(self, tokens: TokenFile | None, operators: TokenFile | None = None) -> None:
+        """
+        :param tokens: ``None``: the port needs no token.
+        :param operators: further tokens that the port accepts.
+        """
+        self._files = [] if tokens is None else [file for file in (tokens, operators) if file is not None]
         self._digests: dict[Callable[[], object], bytes] = {}
         """The token of each connection, by the function that ends it."""
         self._timer: Any = None
@@ -39,10 +42,10 @@ class TokenHolders:
         :param header: the value of ``Authorization`` that was accepted.
         :param call_later: of the reactor, or of an asyncio loop.
         """
-        if self._tokens is not None:
+        if self._files:
             self._digests[end] = header_digest(header)
             if self._timer is None:
-                self._timer = call_later(CHECK_EVERY_S, self._end_revoked, self._tokens, call_later)
+                self._timer = call_later(CHECK_EVERY_S, self._end_revoked, call_later)
         return partial(self._remove, end)
 
     def _remove(self, end: Callable[[], object]) -> None:
@@ -51,9 +54,12 @@ class TokenHolders:
             self._timer.cancel()
             self._timer = None
 
-    def _end_revoked(self, tokens: TokenFile, call_later: Callable[..., Any]) -> None:
-        self._timer = call_later(CHECK_EVERY_S, self._end_revoked, tokens, call_later)
-        revoked = [end for end, digest in self._digests.items() if tokens.is_revoked(digest)]
+    def _is_revoked(self, digest: bytes) -> bool:
+        return all(file.is_revoked(digest) for file in self._files)
+
+    def _end_revoked(self, call_later: Callable[..., Any]) -> None:
+        self._timer = call_later(CHECK_EVERY_S, self._end_revoked, call_later)
+        revoked = [end for end, digest in self._digests.items() if self._is_revoked(digest)]
         for end in revoked:
             self._remove(end)
             try:

@@ -18,7 +18,7 @@ import secrets
 import stat
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -28,7 +28,7 @@ from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.reloader import Reloadable
 from vizd.util.text_file import content_lines, decode_text, describe_read_error
 
-__all__ = ["FailedTokens", "TokenFile", "header_digest"]
+__all__ = ["FailedTokens", "TokenFile", "TokenLine", "header_digest"]
 
 _logger = Logger("vizd.tokens")
 _failures_logger = Logger("vizd.failures")
@@ -68,22 +68,27 @@ _VOWEL = re.compile("[aeiou]", re.IGNORECASE)
 _CONSONANT_RUN = re.compile("[b-df-hj-np-tv-xz]{5}", re.IGNORECASE)
 """Matches five consonants in a row, which hardly any English word has."""
 _BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
-_FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
-_NO_TOKEN = f"it contains no token; {_FILE_ADVICE}"
 _LINE_ADVICE = "use a token that the command 'openssl rand -hex 32' prints, or put # before a label"
 
 _Stamp = tuple[int, ...]
 """A value that changes when a file is written or replaced."""
 
 
+class TokenLine(NamedTuple):
+    """A line of a token file. Only operators have a name."""
+
+    token: str
+    name: str = ""
+
+
 class _Content(NamedTuple):
     """What a token file contains.
 
-    :ivar digests: those of its valid lines.
+    :ivar names: by the digest of the token of each valid line.
     :ivar error: why the file is invalid; ``None``: it is valid.
     """
 
-    digests: frozenset[bytes]
+    names: Mapping[bytes, str]
     error: str | None
 
 
@@ -91,7 +96,11 @@ class TokenFile(Reloadable):
     """The valid tokens: those of the file, and those of ``issue_token``.
 
     Only the thread of ``reload`` changes the sets of digests, and it replaces them, so any thread can read them.
+
+    :ivar accepted: the digests of the file's tokens for new requests, each with its ``TokenLine.name``.
     """
+
+    FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
 
     # A removed token has to stop working at once, as far as a person can tell. A check is a single system call.
     RELOAD_INTERVAL_S = 0.1
@@ -105,12 +114,11 @@ class TokenFile(Reloadable):
         self._monotonic = monotonic
         self._problem: str | None = None
         self._logged_s = 0.0
-        self._file_stamp, self._content = _read_file(path)
-        if self._content.error is not None or not self._content.digests:
-            raise ValueError(self._content.error or _NO_TOKEN)
-        self._accepted = self._content.digests
-        """The tokens for new requests."""
-        self._unrevoked = self._accepted
+        self._file_stamp, self._content = self._read_file()
+        if self._content.error is not None or not self._content.names:
+            raise ValueError(self._content.error or f"it contains no token; {self.FILE_ADVICE}")
+        self.accepted = self._content.names
+        self._unrevoked = frozenset(self.accepted)
         """The tokens whose connections stay open."""
         self._unlisted_since_s: dict[bytes, float] = {}
         self._issued_digests: tuple[bytes, ...] = ()
@@ -119,7 +127,7 @@ class TokenFile(Reloadable):
         """Return a clause if the daemon would not start with the file as it is now. It has no path and no token."""
         if self._problem is not None:
             return self._problem
-        return None if self._accepted else "has only comments: add a token"
+        return None if self.accepted else "has only comments: add a token"
 
     def issue_token(self) -> str:
         """Return a new token for a part of this process. It stays valid until the process ends."""
@@ -135,7 +143,7 @@ class TokenFile(Reloadable):
         digest = header_digest(header)
         is_known = False
         # The loop does not end at a match, which would reveal its place.
-        for valid_digest in (*self._accepted, *self._issued_digests):
+        for valid_digest in (*self.accepted, *self._issued_digests):
             is_known |= hmac.compare_digest(digest, valid_digest)
         return is_known
 
@@ -151,31 +159,31 @@ class TokenFile(Reloadable):
             if _stamp(self.path.stat()) != self._file_stamp:
                 self._read_again()
         except (OSError, ValueError) as error:
-            self._revoke_unlisted(listed=self._accepted)
+            self._revoke_unlisted(listed=self.accepted)
             self._report(f"is rejected, and the previous tokens stay valid: {describe_read_error(error)}")
             return
-        self._revoke_unlisted(listed=self._content.digests)
+        self._revoke_unlisted(listed=self._content.names)
         if self._content.error is None:
             self._problem = None
         else:
             self._report(f"is rejected, and only previous tokens that it still lists stay valid: {self._content.error}")
 
     def _read_again(self) -> None:
-        self._file_stamp, self._content = _read_file(self.path)
+        self._file_stamp, self._content = self._read_file()
         if self._content.error is None:
             # In this order, so that another thread never finds a token accepted and revoked.
-            self._unrevoked |= self._content.digests
-            self._accepted = self._content.digests
-            _logger.info("{path} has changed: {count} tokens are valid", path=self.path, count=len(self._accepted))
+            self._unrevoked = self._unrevoked.union(self._content.names)
+            self.accepted = self._content.names
+            _logger.info("{path} has changed: {count} tokens are valid", path=self.path, count=len(self.accepted))
 
-    def _revoke_unlisted(self, listed: frozenset[bytes]) -> None:
+    def _revoke_unlisted(self, listed: Collection[bytes]) -> None:
         """Revoke the tokens that have not been among ``listed`` for ``REVOKE_AFTER_S``."""
         now_s = self._monotonic()
-        since_s = {digest: self._unlisted_since_s.get(digest, now_s) for digest in self._unrevoked - listed}
+        since_s = {digest: self._unlisted_since_s.get(digest, now_s) for digest in self._unrevoked.difference(listed)}
         self._unlisted_since_s = since_s
         revoked = {digest for digest in since_s if now_s - since_s[digest] >= REVOKE_AFTER_S}
         if revoked:
-            self._accepted -= revoked
+            self.accepted = {digest: name for digest, name in self.accepted.items() if digest not in revoked}
             self._unrevoked -= revoked
             _logger.info("{path}: revoked {count} tokens, whose connections end", path=self.path, count=len(revoked))
 
@@ -185,6 +193,54 @@ class TokenFile(Reloadable):
             self._problem = problem
             self._logged_s = now_s
             _logger.warn("{path} {trouble}", path=self.path, trouble=problem)
+
+    def _read_file(self) -> tuple[_Stamp, _Content]:
+        """Return the stamp of the file, and its content.
+
+        :raises ValueError: the file cannot be read.
+        """
+        content = None
+        try:
+            with open(self.path, "rb", opener=_open_without_blocking) as file:
+                # The status is read first, so that a change during the read is found by the next check.
+                status = os.fstat(file.fileno())
+                if stat.S_ISREG(status.st_mode):
+                    content = file.read(MAX_FILE_BYTES + 1)
+        except (OSError, ValueError) as error:
+            raise ValueError(f"it can't be read ({describe_read_error(error)}); {self.FILE_ADVICE}") from None
+        if content is None:
+            raise ValueError(f"it is not a regular file; {self.FILE_ADVICE}")
+        return _stamp(status), self._parse(content)
+
+    def _parse(self, content: bytes) -> _Content:
+        text = decode_text(content)
+        names: dict[bytes, str] = {}
+        errors = []
+        if len(content) > MAX_FILE_BYTES:
+            errors.append(f"it is over {MAX_FILE_BYTES} bytes long; {self.FILE_ADVICE}")
+        # An empty file may be half written. One with only comments is valid: its last token has been removed.
+        if not text.strip():
+            errors.append(f"it contains no token; {self.FILE_ADVICE}")
+        for number, line in enumerate(content_lines(text), start=1):
+            if not line:
+                continue
+            token, name = self._split_line(line)
+            if problem := _token_problem(token):
+                errors.append(f"line {number} is not a valid token, because it {problem}; {_LINE_ADVICE}")
+            elif problem := self._name_problem(name):
+                errors.append(f"line {number} {problem}")
+            elif names.setdefault(_hash_token(token), name) != name:
+                errors.append(f"line {number} repeats a token with another name: give each name a token of its own")
+        if len(names) > MAX_TOKENS:
+            errors.append(f"it contains more than {MAX_TOKENS} tokens; use fewer")
+        return _Content(names, error=errors[0] if errors else None)
+
+    def _split_line(self, line: str) -> TokenLine:
+        return TokenLine(line)
+
+    def _name_problem(self, name: str) -> str | None:
+        """Return what is wrong with a line that has this name, without its text; or ``None``."""
+        return None
 
 
 def header_digest(header: str | None) -> bytes:
@@ -197,50 +253,9 @@ def _stamp(status: os.stat_result) -> _Stamp:
     return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
 
 
-def _read_file(path: Path) -> tuple[_Stamp, _Content]:
-    """Return the stamp of the file, and its content.
-
-    :raises ValueError: the file cannot be read.
-    """
-    content = None
-    try:
-        with open(path, "rb", opener=_open_without_blocking) as file:
-            # The status is read first, so that a change during the read is found by the next check.
-            status = os.fstat(file.fileno())
-            if stat.S_ISREG(status.st_mode):
-                content = file.read(MAX_FILE_BYTES + 1)
-    except (OSError, ValueError) as error:
-        raise ValueError(f"it can't be read ({describe_read_error(error)}); {_FILE_ADVICE}") from None
-    if content is None:
-        raise ValueError(f"it is not a regular file; {_FILE_ADVICE}")
-    return _stamp(status), _parse_tokens(content)
-
-
 def _open_without_blocking(path: str, flags: int) -> int:
     """Open a file. If it is a pipe, do not wait for a writer."""
     return os.open(path, flags | os.O_NONBLOCK)
-
-
-def _parse_tokens(content: bytes) -> _Content:
-    text = decode_text(content)
-    digests = set()
-    errors = []
-    if len(content) > MAX_FILE_BYTES:
-        errors.append(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
-    # An empty file may be half written. One with only comments is valid: its last token has been removed.
-    if not text.strip():
-        errors.append(_NO_TOKEN)
-    for number, token in enumerate(content_lines(text), start=1):
-        if not token:
-            continue
-        problem = _token_problem(token)
-        if problem is None:
-            digests.add(_hash_token(token))
-        else:
-            errors.append(f"line {number} is not a valid token, because it {problem}; {_LINE_ADVICE}")
-    if len(digests) > MAX_TOKENS:
-        errors.append(f"it contains more than {MAX_TOKENS} tokens; use fewer")
-    return _Content(frozenset(digests), error=errors[0] if errors else None)
 
 
 def _token_problem(token: str) -> str | None:

@@ -7,25 +7,27 @@ of these options, and turn them into a token and TLS credentials.
 import asyncio
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import urlsplit
 
 import click
 from click.core import ParameterSource
 
 from vizd.cli.options import FILE_PATH, Command, CommonOptions
+from vizd.cli.running import exit_with_error
 from vizd.client.credentials import Token, first_token, tls_credentials
 from vizd.client.errors import DaemonError
-from vizd.util.printable import escape_unprintable
 
 # gRPC loads slowly, and few commands need it.
 if TYPE_CHECKING:
     import grpc
 
 __all__ = [
+    "OperatorAccess",
     "grpc_target",
     "grpc_credentials",
     "grpc_token",
+    "has_grpc_target",
     "operator_access",
     "with_client_certificate",
     "with_force",
@@ -79,68 +81,74 @@ def grpc_credentials(
 ) -> "grpc.ChannelCredentials | None":
     """Return the TLS credentials for the gRPC port; ``None`` without ``--ca``, for a connection without encryption.
 
+    :raises click.UsageError: a client certificate is given without ``--ca``.
     :raises ValueError: a PEM file can't be used, or only one of ``tls_cert`` and ``tls_key`` is given.
     """
     if options.ca is None:
+        if tls_cert or tls_key:
+            raise click.UsageError("--tls-cert and --tls-key need --ca")
         return None
     return tls_credentials(options.ca, tls_cert, tls_key)
 
 
+class OperatorAccess(NamedTuple):
+    """What an operator's request to the gRPC port needs."""
+
+    target: str
+    token: Token | None
+    credentials: "grpc.ChannelCredentials | None"
+
+
 def operator_access(
-    options: CommonOptions, publish_token_file: Path | None, tls_cert: Path | None, tls_key: Path | None
-) -> tuple[Token | None, "grpc.ChannelCredentials | None"]:
-    """Check the options of an operator's request, and return its ``grpc_token`` and its ``grpc_credentials``.
+    options: CommonOptions, target: str, publish_token_file: Path | None, tls_cert: Path | None, tls_key: Path | None
+) -> OperatorAccess:
+    """Check the options of an operator's request, and return its ``grpc_target``, its token and its credentials.
 
     :raises click.UsageError: a client certificate is given without ``--ca``.
     :raises ValueError: a PEM file can't be used, or only one of ``tls_cert`` and ``tls_key`` is given.
     """
-    if (tls_cert or tls_key) and not options.ca:
-        raise click.UsageError("--tls-cert and --tls-key need --ca")
-    return grpc_token(options, publish_token_file), grpc_credentials(options, tls_cert, tls_key)
+    credentials = grpc_credentials(options, tls_cert, tls_key)
+    return OperatorAccess(grpc_target(options, target), grpc_token(options, publish_token_file), credentials)
+
+
+def has_grpc_target() -> bool:
+    """Return whether ``--grpc`` is given."""
+    return click.get_current_context().get_parameter_source("target") is not ParameterSource.DEFAULT
 
 
 def grpc_target(options: CommonOptions, target: str) -> str:
     """Return ``--grpc`` if it is given, and else the gRPC port of the daemon at ``--url``, or the default.
 
+    If a stated ``--url`` does not tell its gRPC port, exit: the default may be the daemon of another cluster.
+
     :raises click.UsageError: ``--url`` names another machine, and ``--grpc`` is not given.
     """
-    context = click.get_current_context()
-    has_default_target = context.get_parameter_source("target") is ParameterSource.DEFAULT
-    if not has_default_target or not options.has_url:
+    if has_grpc_target() or not options.has_url:
         return target
     if _host_in(options.url) not in _LOCAL_HOSTS:
-        raise click.UsageError(
-            f"{context.info_name} does not use --url: give the gRPC port of that daemon as --grpc HOST:PORT"
-        )
-    return _grpc_target_at_url(options, target)
-
-
-def _grpc_target_at_url(options: CommonOptions, default: str) -> str:
-    """Return the gRPC port of the daemon at ``--url``. If it is not known, warn and return ``default``."""
+        command = click.get_current_context().info_name
+        raise click.UsageError(f"{command} needs the gRPC port of the daemon at --url: give it as --grpc HOST:PORT")
     try:
         return asyncio.run(_request_grpc_target(options))
     except (DaemonError, ValueError, LookupError, TypeError) as error:
-        # The user may have a token only for the gRPC port, which is all that these commands need.
-        warning = f"--url does not tell its gRPC port ({error}); {default} is used, and may be another daemon"
-        click.echo(f"warning: {escape_unprintable(warning)}", err=True)
-        return default
+        exit_with_error(f"--url does not tell its gRPC port ({error}): give it as --grpc HOST:PORT")
 
 
 async def _request_grpc_target(options: CommonOptions) -> str:
     """Return the gRPC port that the daemon at ``--url`` names.
 
-    :raises ValueError: it is on another machine, or its ports have other numbers on this one.
+    :raises ValueError: it has none, or its ports have other numbers on this machine.
     """
-    if _host_in(options.url) not in _LOCAL_HOSTS:
-        raise ValueError("it names another machine, so give --grpc")
     async with options.api() as api:
         stats = await api.stats()
     url = urlsplit(api.address.url)
     used_port = url.port or _DEFAULT_PORTS[url.scheme]
     own_port = stats["http_port"]
+    if not own_port:
+        raise ValueError("it serves an incident file")
     if own_port != used_port:
         # A container or a tunnel maps the ports, so the number of the gRPC port may be that of another daemon here.
-        raise ValueError(f"port {used_port} is forwarded to port {own_port}, so give --grpc")
+        raise ValueError(f"port {used_port} is forwarded to port {own_port}")
     listener = stats["grpc"]
     # The daemon may be in a container, so only an address of the loopback interface means the same here.
     host = "[::1]" if listener["interfaces"] == ["::1"] else "127.0.0.1"

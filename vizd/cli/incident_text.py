@@ -1,14 +1,16 @@
 """Incidents as text: one line with what happened, and the steps, effects and advice below it.
 
-For ``incidents --follow``, ``new_detail_lines`` picks the lines that are new. The sentence about a silence is here,
-too, because it is printed with the incidents.
+For ``incidents --follow``, ``new_detail_lines`` picks the lines that are new.
 """
 
-from collections.abc import Iterator, Mapping
+import heapq
+from collections.abc import Iterator
+from operator import itemgetter
 from typing import Any
 
+from vizd.cli.action_text import acknowledgement_text
 from vizd.cli.text import join_sentences
-from vizd.cli.times import DATE, TIME_OF_DAY
+from vizd.cli.times import DATE
 from vizd.client.incidents import Impact, Incident
 from vizd.client.timestamps import time_text
 from vizd.util.time_units import two_units_text
@@ -22,7 +24,6 @@ __all__ = [
     "is_over",
     "is_shell_command",
     "new_detail_lines",
-    "silence_text",
     "title_line",
 ]
 
@@ -68,7 +69,7 @@ def _state_text(incident: Incident, now_ms: int) -> str:
 
 
 def detail_lines(incident: Incident) -> list[str]:
-    """Return one line for each step, effect and changed measurement, the impact, and the advice."""
+    """Return one line for each step, action, effect and changed measurement, the impact, and the advice."""
     lines = []
     for label, text in _labelled_details(incident):
         lines.append(f"{_LABEL_MARGIN}{label.ljust(_LABEL_WIDTH)}{_LABEL_MARGIN}{text}")
@@ -83,8 +84,11 @@ def is_shell_command(line: str) -> bool:
 def _labelled_details(incident: Incident) -> Iterator[tuple[str, str]]:
     """Yield the label and the text of each detail."""
     first_day = time_text(incident["from_ms"])[DATE]
-    for step in incident["steps"]:
-        yield _step_time(step["at_ms"], first_day), step["text"]
+    # An older daemon sends no actions.
+    for entry in heapq.merge(incident["steps"], incident.get("actions", ()), key=itemgetter("at_ms")):
+        yield _step_time(entry["at_ms"], first_day), entry["text"]
+    if acknowledgement := incident.get("acknowledgement"):
+        yield "now", acknowledgement_text(acknowledgement)
     for effect in incident["effects"]:
         yield "now", effect["text"]
     for change in incident["changes"]:
@@ -119,15 +123,6 @@ def impact_texts(impact: Impact) -> Iterator[str]:
     yield from impact_sentences(StoredImpact(**known), two_units_text)
     if impact["may_have_lost_data"]:
         yield "Writes may be lost."
-
-
-def silence_text(silence: Mapping[str, Any]) -> str:
-    """Return a sentence about a silence, from the fields of ``vizd.client.incidents.Silence``."""
-    subject = f"Notifications about {silence['about']}" if silence["about"] else "All notifications"
-    # The date and the time of day, without the milliseconds.
-    until = time_text(silence["until_ms"])[: TIME_OF_DAY.stop]
-    reason = f" ({silence['reason']})" if silence["reason"] else ""
-    return f"{subject} are silenced until {until}Z{reason}."
 
 
 def new_detail_lines(incident: Incident, previous: Incident | None) -> list[str] | None:

@@ -7,6 +7,7 @@ from typing import Any, NoReturn
 import click
 
 from vizd import __version__
+from vizd.cli.commands.ack import ack
 from vizd.cli.commands.availability import availability
 from vizd.cli.commands.findings import findings
 from vizd.cli.commands.forget import forget
@@ -50,6 +51,7 @@ _COMMANDS = (
     watch,
     forget,
     silence,
+    ack,
     notify_test,
 )
 

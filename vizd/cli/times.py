@@ -2,6 +2,7 @@
 
 import re
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any, Literal, NamedTuple
 
@@ -13,6 +14,7 @@ from vizd.util.time_units import DAY_MS, parse_unix_time, unix_time_ms
 
 __all__ = [
     "DATE",
+    "START_TYPE",
     "TIME_OF_DAY",
     "TIME_TYPE",
     "UNITS_MS",
@@ -33,6 +35,8 @@ _DURATION_PART = re.compile(r"(\d{1,20}(?:\.\d+)?) ?(ms|sec|min|[smhdw]) ?", re.
 """A number with its unit. ``1h30m`` has two parts, and so has ``1 h 30 min``, which ``vizctl`` prints."""
 _AGO_PREFIX = re.compile(r"\A(now ?)?- ?", re.IGNORECASE)
 """What may stand before a duration that means a past time."""
+_AHEAD_PREFIX = re.compile(r"\A(now ?)?\+ ?", re.IGNORECASE)
+"""The same for a future time."""
 _UTC_SUFFIX = re.compile(r" ?UTC(?: on (?P<date>[\d-]{10}))?\Z", re.IGNORECASE)
 """The end of the times in incidents and notifications."""
 _OF_DAY_FORM = re.compile(r"(?P<hours>[01]?\d|2[0-3]):(?P<minutes>[0-5]\d)(?::(?P<seconds>[0-5]\d(?:\.\d+)?))?Z?")
@@ -81,7 +85,8 @@ class Time(NamedTuple):
     """A time as it was typed. Unless it is ``fixed``, its meaning depends on the daemon's clock.
 
     :ivar kind: ``fixed`` for a date or a Unix time, ``ago`` for ``-5m`` or ``now``, and ``of-day`` for ``18:51``.
-    :ivar ms: for ``fixed``, since the Unix epoch; for ``ago``, before now; for ``of-day``, since midnight in UTC.
+    :ivar ms: for ``fixed``, since the Unix epoch; for ``ago``, before now, and negative after it; for ``of-day``,
+        since midnight in UTC.
     """
 
     kind: Literal["fixed", "ago", "of-day"]
@@ -107,20 +112,20 @@ class _TimeType(click.ParamType):  # type: ignore[type-arg] # Only generic since
 
     name = "time"
 
+    def __init__(self, parse: Callable[[str], Time], forms: str) -> None:
+        """:param forms: the valid ones, for the message of an error."""
+        self._parse = parse
+        self._forms = forms
+
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Time:
         text = str(value).strip()
         quote = repr(text[:_MAX_QUOTE_LENGTH])
         try:
-            return _parse_time(text)
+            return self._parse(text)
         except AmbiguousUnit as error:
             self.fail(f"{quote}: {error}", param, ctx)
         except (ValueError, OverflowError):
-            forms = "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d, w)"
-            self.fail(f"{quote}: use {forms}", param, ctx)
-
-
-TIME_TYPE = _TimeType()
-"""The type of an option with a ``Time``."""
+            self.fail(f"{quote}: use {self._forms}", param, ctx)
 
 
 def parse_duration_ms(text: str) -> int | None:
@@ -165,6 +170,18 @@ def _parse_time(text: str) -> Time:
     if moment.tzinfo is None:
         moment = moment.replace(tzinfo=UTC)
     return Time("fixed", round(moment.timestamp() * 1_000))
+
+
+def _parse_start(text: str) -> Time:
+    """As ``_parse_time``, but a duration without a minus, such as ``2h`` or ``+2h``, is that long after now."""
+    ahead_ms = parse_duration_ms(_AHEAD_PREFIX.sub("", text))
+    return _parse_time(text) if ahead_ms is None else Time("ago", -ahead_ms)
+
+
+TIME_TYPE = _TimeType(_parse_time, "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d, w)")
+"""The type of an option with a ``Time``."""
+START_TYPE = _TimeType(_parse_start, "22:00 (UTC), 2026-01-31T22:00:00+01:00, or a duration from now such as 2h")
+"""The same for a time in the future."""
 
 
 def with_span(text: str, from_ms: int | None, to_ms: int | None) -> str:

@@ -76,7 +76,7 @@ class HttpClient:
 
     async def get_body(self, path: str, parameters: Parameters) -> bytes:
         """Return the body of an answer."""
-        async with self._get(path, parameters) as (_, pieces):
+        async with self._request(path, parameters) as (_, pieces):
             return await _read_body(self.url(path), pieces, self._max_answer_bytes)
 
     async def get_map(self, path: str, parameters: Parameters) -> dict[str, Any]:
@@ -87,7 +87,7 @@ class HttpClient:
     async def get_health(self) -> dict[str, Any]:
         """Return the answer of ``/health``, also that of an unhealthy daemon. Any other 503 is a refusal."""
         url = self.url("/health")
-        async with self._get("/health", {}, other_status=HTTPStatus.SERVICE_UNAVAILABLE) as (response, pieces):
+        async with self._request("/health", {}, other_status=HTTPStatus.SERVICE_UNAVAILABLE) as (response, pieces):
             body = await _read_body(url, pieces, self._max_answer_bytes)
         if response.status_code == HTTPStatus.OK:
             return decode_map(url, body)
@@ -99,7 +99,7 @@ class HttpClient:
 
     async def get_pieces(self, path: str, parameters: Parameters) -> AsyncGenerator[bytes, None]:
         """Yield the body of an answer in pieces, as they arrive."""
-        async with self._get(path, parameters) as (_, pieces):
+        async with self._request(path, parameters) as (_, pieces):
             async for piece in pieces:
                 yield piece
 
@@ -107,18 +107,42 @@ class HttpClient:
         """Yield the JSON object in each line of an answer, as it arrives."""
         url = self.url(path)
         async with (
-            self._get(path, parameters, accept="application/x-ndjson") as (_, pieces),
+            self._request(path, parameters, accept="application/x-ndjson") as (_, pieces),
             aclosing(_read_lines(url, pieces, self._max_line_bytes)) as lines,
         ):
             async for line in lines:
                 yield decode_map(url, line)
 
+    async def act(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> dict[str, Any]:
+        """Send a request that changes something, and return its answer. An error says if that may have happened."""
+        url = self.url(path)
+        try:
+            async with self._request(path, {}, method=method, body=body, other_status=HTTPStatus.CREATED) as answer:
+                _, pieces = answer
+                return decode_map(url, await _read_body(url, pieces, self._max_answer_bytes))
+        except DaemonError as error:
+            # A proxy answers so if the daemon is late. The daemon's own refusals have a code, and say what holds.
+            is_of_proxy = error.code is None and (error.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR
+            was_sent = not isinstance(error.__context__, httpx.ConnectError | httpx.ConnectTimeout)
+            is_unanswered = was_sent and error.status is None and error.retryable
+            if is_of_proxy or is_unanswered:
+                raise DaemonError(f"{error}; the action may still take effect", status=error.status) from None
+            raise
+
     @asynccontextmanager
-    async def _get(
-        self, path: str, parameters: Parameters, *, other_status: int | None = None, accept: str | None = None
+    async def _request(
+        self,
+        path: str,
+        parameters: Parameters,
+        *,
+        method: str = "GET",
+        body: Mapping[str, Any] | None = None,
+        other_status: int | None = None,
+        accept: str | None = None,
     ) -> AsyncIterator[tuple[httpx.Response, AsyncIterator[bytes]]]:
         """Send a request, and yield its response and an iterator over the pieces of the body.
 
+        :param body: is sent as JSON.
         :param other_status: one beside 200 that is not raised as a refusal.
         :param accept: the media type to ask for.
         :raises ValueError: the path or the query is too long, or has a control character.
@@ -134,7 +158,7 @@ class HttpClient:
             httpx.Timeout(self._timeout_s, read=max(MAX_WAIT_S, self._timeout_s)) if is_costly else self._http.timeout
         )
         with _refusing_invalid_url(url):
-            request = self._http.build_request("GET", path, params=query, headers=headers, timeout=timeout)
+            request = self._http.build_request(method, path, params=query, json=body, headers=headers, timeout=timeout)
         try:
             async with self._while_daemon_lives(is_costly):
                 with _explaining_closed_loop():

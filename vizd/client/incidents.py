@@ -5,6 +5,8 @@ programs import the types from here, where their names stay the same in later ve
 """
 
 from vizd.messages.incidents import (
+    Acknowledgement,
+    Action,
     Advice,
     Change,
     ClusterSummary,
@@ -22,6 +24,8 @@ from vizd.messages.incidents import (
 )
 
 __all__ = [
+    "Acknowledgement",
+    "Action",
     "Advice",
     "Change",
     "ClusterSummary",

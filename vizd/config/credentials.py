@@ -11,6 +11,7 @@ from OpenSSL.crypto import X509
 
 from vizd.access.certificates import host_name_of, read_certificates
 from vizd.access.client_certificate import ClientCertificate
+from vizd.access.operators import OperatorFile
 from vizd.access.reloader import Reloadable
 from vizd.access.renewable import Renewable
 from vizd.access.tokens import TokenFile
@@ -66,6 +67,7 @@ class Credentials:
     :ivar receivers: the receivers of notifications, whose URLs contain secrets.
     :ivar redis_certificate: ``None``: the daemon has no certificate for Redis.
     :ivar certificates: all that can be renewed.
+    :ivar operators: the tokens for actions by HTTP; ``None``: actions are made by gRPC.
     """
 
     viewers: TokenFile | None
@@ -78,6 +80,7 @@ class Credentials:
     receivers: Sequence["Receiver"] = ()
     redis_certificate: ClientCertificate | None = None
     certificates: Sequence[Renewable] = ()
+    operators: OperatorFile | None = None
 
     @classmethod
     def read(cls, config: Config) -> "Credentials":
@@ -108,6 +111,7 @@ class Credentials:
         return cls(
             viewers=viewers,
             publishers=publishers,
+            operators=_read_operators(config.operator_token_file, viewers, publishers),
             grpc=grpc,
             http=http,
             redis_ca=_read_redis_authorities(config),
@@ -138,6 +142,8 @@ class Credentials:
             files["--token-file"] = self.viewers
         if self.publishers is not None and self.publishers is not self.viewers:
             files["--publish-token-file"] = self.publishers
+        if self.operators is not None:
+            files["--operator-token-file"] = self.operators
         return files | {certificate.option: certificate for certificate in self.certificates}
 
     def publisher_access(self) -> PublisherAccess:
@@ -150,6 +156,14 @@ def _read_tokens(path: Path | None) -> TokenFile | None:
         return None
     with _errors_naming(path):
         return TokenFile(path)
+
+
+def _read_operators(path: Path | None, viewers: TokenFile | None, publishers: TokenFile | None) -> OperatorFile | None:
+    if path is None:
+        return None
+    files = {"--token-file": viewers, "--publish-token-file": publishers}
+    with _errors_naming(path):
+        return OperatorFile(path, others={option: file for option, file in files.items() if file is not None})
 
 
 def _read_redis_authorities(config: Config) -> list[X509] | None:

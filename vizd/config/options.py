@@ -205,7 +205,12 @@ OPTIONS = (
     Option(
         "publish-token-file",
         parsers.token_file,
-        help="file with one token per line; nodes must send one of them, as must vizctl to forget and to silence",
+        help="file with one token per line; nodes must send one of them, as must vizctl for actions by gRPC",
+    ),
+    Option(
+        "operator-token-file",
+        parsers.operator_file,
+        help="file with a token and a name on each line; only these operators can silence, acknowledge and forget",
     ),
     Option(
         "allow-anonymous",
@@ -348,6 +353,7 @@ class Config:
     trusted_proxies: frozenset[Network]
     token_file: Path | None
     publish_token_file: Path | None
+    operator_token_file: Path | None
     allow_anonymous: bool
     tls_cert: Path | None
     tls_key: Path | None
@@ -409,6 +415,7 @@ class Config:
         _check_tls(config)
         _check_own_publishers(config)
         _check_access(config)
+        _check_operators(config)
         return config
 
     def warnings(self) -> list[str]:
@@ -608,7 +615,8 @@ def _check_access(config: Config) -> None:
         open_ports.append("read on the HTTP port")
         remedies.append("--token-file (VIZD_TOKEN_FILE)")
     if not is_grpc_protected and _is_exposed(config.grpc_interface, config):
-        open_ports.append("publish, silence and forget on the gRPC port")
+        rights = "publish" if config.operator_token_file else "publish, silence and forget"
+        open_ports.append(f"{rights} on the gRPC port")
     if not open_ports:
         return
     # Also if only the HTTP port is exposed, because ``--token-file`` alone would be refused next.
@@ -619,6 +627,21 @@ def _check_access(config: Config) -> None:
         f"{way}, anyone could {', and '.join(open_ports)}: use {' and '.join(remedies)}; or, if only trusted clients"
         " can reach the daemon, --allow-anonymous (VIZD_ALLOW_ANONYMOUS=true)"
     )
+
+
+def _check_operators(config: Config) -> None:
+    """Check that no viewer and no node has the token of an operator."""
+    if config.operator_token_file is None:
+        return
+    from vizd.access.operators import OperatorFile
+    from vizd.access.tokens import TokenFile
+
+    paths = {"--token-file": config.token_file, "--publish-token-file": config.publish_token_file}
+    try:
+        others = {option: TokenFile(path) for option, path in paths.items() if path is not None}
+        OperatorFile(config.operator_token_file, others)
+    except ValueError as error:
+        raise ConfigError(f"--operator-token-file: {error}") from None
 
 
 def _is_exposed(addresses: tuple[str, ...], config: Config) -> bool:

@@ -32,6 +32,7 @@ __all__ = [
     "key_file",
     "list_of",
     "one_of",
+    "operator_file",
     "public_url",
     "receivers_files",
     "repeat_hours",
@@ -203,6 +204,13 @@ def token_file(name: str) -> Path:
     from vizd.access.tokens import TokenFile
 
     return _checked_path(name, TokenFile)
+
+
+def operator_file(name: str) -> Path:
+    """Return the path of a valid file of operators."""
+    from vizd.access.operators import OperatorFile
+
+    return _checked_path(name, OperatorFile)
 
 
 def certificates_file(name: str) -> Path:

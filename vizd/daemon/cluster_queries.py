@@ -1,21 +1,20 @@
-"""Answers the questions about the cluster that arrive at the gRPC port: its members, and its silences.
+"""Answers the questions of operators and watchers about the members of the cluster.
 
-``vizctl forget``, ``vizctl silence`` and the watchers ask them. The answers come from the folds, the objects that
-compute their results from the stored windows. So they are out of date during a stall, when the log stores nothing.
+The answers come from the folds, the objects that compute their results from the stored windows. So they are out of date
+during a stall, when the log stores nothing.
 """
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from vizd.actions.members import ClusterMember
 from vizd.diagnosis.findings.rules.node_displaced import NodeDisplaced
 from vizd.diagnosis.verdicts.labels import contrasting_names
 from vizd.eventlog.interfaces import Stall
 from vizd.eventlog.marks import PublisherId
 from vizd.folds import Folds
 from vizd.ingest.errors import CallError
-from vizd.ingest.members import ClusterMember
 from vizd.ingest.registry import Registry
-from vizd.state.silences import Silence
 
 __all__ = ["ClusterQueries"]
 
@@ -35,21 +34,15 @@ class ClusterQueries:
     current_stall: Callable[[], Stall | None]
     wall_ms: Callable[[], int]
 
-    def list_silences(self) -> tuple[Silence, ...]:
-        """Return the silences that have not ended.
-
-        :raises CallError: during a stall.
-        """
-        self._check_storing()
-        return self.folds.silences.current
-
     def list_members(self) -> list[ClusterMember]:
         """Return the members of the cluster.
 
         :raises CallError: during a stall.
         """
-        self._check_storing()
-        return self._stored_members()
+        stall_text = self.stall_text()
+        if stall_text is not None:
+            raise CallError("UNAVAILABLE", stall_text)
+        return self.stored_members()
 
     def describe_members(self) -> list[ClusterMember]:
         """Return the members for a watcher. During a stall, bring them up to date from the open streams.
@@ -59,10 +52,10 @@ class ClusterQueries:
         Use this method only if no other daemon writes to the log: the streams of another daemon are not known here.
         """
         if self.current_stall() is None:
-            return self._stored_members()
+            return self.stored_members()
         since_last_window_ms = max(0, self.wall_ms() - self.folds.cluster.time.now_ms)
         members = []
-        for member in self._stored_members():
+        for member in self.stored_members():
             stream = self.registry.streams.get(member.publisher.node)
             if stream is not None and not stream.silent:
                 members.append(ClusterMember(stream.known.publisher, member.label, is_talking=True, heard_ms_ago=0))
@@ -76,12 +69,12 @@ class ClusterQueries:
         """Return whether a real node, or a watcher in its name, has published to the log."""
         return bool(self.folds.publishers.real_nodes())
 
-    def _check_storing(self) -> None:
+    def stall_text(self) -> str | None:
+        """Return a message if the log stores nothing; else ``None``."""
         stall = self.current_stall()
-        if stall is not None:
-            raise CallError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
+        return None if stall is None else f"the log stores nothing at the moment: {stall.reason}"
 
-    def _stored_members(self) -> list[ClusterMember]:
+    def stored_members(self) -> list[ClusterMember]:
         """Return the members as of the newest stored window."""
         cluster = self.folds.cluster
         displaced_processes = NodeDisplaced.displaced_processes(self.folds.insight.rules)

@@ -25,6 +25,7 @@ from vizd.messages.websocket import FileInfo
 from vizd.state.codec import KeyframeCodec
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
+from vizd.state.silences import SILENCES_PART
 from vizd.state.timeline.keyframe import RECORD_PARTS, TIMELINE_PART
 
 __all__ = ["LoadedFile", "load", "load_path"]
@@ -127,6 +128,8 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     folds.insight.restore(parts["insight"], upgrade=with_open_spans)
     yield
     folds.incidents.restore(parts["incidents"])
+    folds.silences.restore(parts.get(SILENCES_PART, ()))
+    folds.silences.rewind(log.latest_ms)
     yield
     if STORAGE_PART in parts:
         folds.storage.restore(parts[STORAGE_PART], log.latest_ms)
@@ -150,7 +153,7 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
 
 
 def _find_stored_folds(content: FileContent) -> StoredFolds:
-    """Return the keyframe with the ``FOLD_PARTS``, and with the part of the storage if it has that.
+    """Return the keyframe with the ``FOLD_PARTS``, and with the parts of the storage and the silences if it has them.
 
     :raises ValueError: it is missing, lacks a part, or is older than the last window.
     """
@@ -158,8 +161,7 @@ def _find_stored_folds(content: FileContent) -> StoredFolds:
         has_all_parts = all(part in parts for part in FOLD_PARTS)
         if has_all_parts and position.seq >= content.log.head.seq:
             stored = {part: parts[part] for part in FOLD_PARTS}
-            if _is_complete(parts[STORAGE_PART]):
-                stored[STORAGE_PART] = parts[STORAGE_PART]
+            stored |= {part: parts[part] for part in (STORAGE_PART, SILENCES_PART) if _is_complete(parts[part])}
             return position, stored
     raise ValueError("they are missing")
 

@@ -3,6 +3,7 @@
 from dataclasses import fields
 from typing import Any, Protocol
 
+from vizd.actions.all_actions import Actions
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.incidents.present import Present
 from vizd.folds import Folds
@@ -38,6 +39,7 @@ def create_parts(
     status: Status,
     metrics: Exposition,
     archive: Archive | None = None,
+    actions: Actions | None = None,
 ) -> DaemonParts:
     """Return what the HTTP endpoints read."""
     stream_fields = {field.name: getattr(stream, field.name) for field in fields(stream)}
@@ -46,6 +48,7 @@ def create_parts(
         position_text=stream.frames.position_text,
         present=present,
         archive=archive,
+        actions=actions,
         coverage=folds.coverage,
         timeline=folds.timeline,
         statuses=folds.cluster.statuses,
@@ -53,6 +56,7 @@ def create_parts(
         storage=folds.storage,
         insight=folds.insight,
         incidents=folds.incidents,
+        silences=folds.silences,
         availability=folds.availability,
         health=status.health,
         ready=status.ready,

@@ -1,20 +1,20 @@
 """The two ports of a daemon: creates their services from the configuration, and says at which addresses they are."""
 
 import math
-from collections.abc import Callable
 
 from twisted.logger import Logger
 
 from vizd.access.hosts import join_address
+from vizd.actions.all_actions import Actions
 from vizd.coalescer import Coalescer
 from vizd.config.options import Config, has_ipv6_loopback
 from vizd.daemon.cluster_queries import ClusterQueries
 from vizd.daemon.context import Context
 from vizd.daemon.file_limits import SELECT_CONNECTIONS, uses_select
 from vizd.daemon.log_service import LogService
-from vizd.eventlog.interfaces import Stall
 from vizd.ingest.access import AccessRules
 from vizd.ingest.methods import ClusterCallbacks
+from vizd.ingest.operator_calls import GrpcActions
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.server import ServerSettings
@@ -37,21 +37,15 @@ _LOOPBACK_OF_WILDCARD = {_ALL_IPV4: "127.0.0.1", "::": "::1"}
 
 
 def create_ingest(
-    context: Context, storage: LogService, coalescer: Coalescer, current_stall: Callable[[], Stall | None]
+    context: Context, storage: LogService, coalescer: Coalescer, queries: ClusterQueries, actions: Actions
 ) -> IngestService:
-    """Return the service of the gRPC port, which from now on acks each window that the log stores.
-
-    :param current_stall: returns why nothing is stored now; ``None`` if events are stored.
-    """
+    """Return the service of the gRPC port, which from now on acks each window that the log stores."""
     config = context.config
     credentials = context.credentials
     shared = context.shared
-    queries = ClusterQueries(
-        folds=storage.folds,
-        registry=context.registry,
-        current_stall=current_stall,
-        wall_ms=context.wall_ms,
-    )
+    grpc_actions = None
+    if credentials.operators is None:
+        grpc_actions = GrpcActions(actions.silences, actions.removals, queries.stored_members)
     describe_members = queries.describe_members
     node_handover = None
     if shared is not None:
@@ -72,7 +66,7 @@ def create_ingest(
         registry=context.registry,
         inbox=context.inbox,
         settings=settings,
-        cluster=ClusterCallbacks(queries.list_members, queries.list_silences, describe_members, queries.has_real_nodes),
+        cluster=ClusterCallbacks(grpc_actions, describe_members, queries.has_real_nodes),
         reactor=context.reactor,
         refusal_log=RefusalLog(context.refusals, context.monotonic),
         node_ownership=node_handover,

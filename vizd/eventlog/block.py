@@ -15,7 +15,7 @@ facets. A reader decompresses these through ``UnpackedEvents``.
 import itertools
 from array import array
 from bisect import bisect_right
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from itertools import accumulate, chain
@@ -24,6 +24,7 @@ from typing import Protocol
 import msgspec
 
 from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.requests import OperatorRequest, decode_requests, encode_requests
 from vizd.eventlog.window import Position, Window, WindowContents, kind_mask_of, known_counts, type_mask
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kind_mask_of_types, kinds_of_types
@@ -404,9 +405,10 @@ class Block(BlockHeader):
     :ivar events: all events; only the rare ones if the block was read from disk for a reader that needs no others.
     :ivar rare: a second copy of the events of rare types; ``None`` if there is none.
     :ivar packed_marks: the compressed marks.
+    :ivar requests: the encoded requests of operators, by the index of each window that has some.
     """
 
-    __slots__ = ("events", "packed_marks", "rare", "table")
+    __slots__ = ("events", "packed_marks", "rare", "requests", "table")
 
     def __init__(
         self,
@@ -415,6 +417,7 @@ class Block(BlockHeader):
         events: PackedEvents,
         rare: PackedEvents | None,
         packed_marks: bytes,
+        requests: Mapping[int, list[bytes]],
     ) -> None:
         """Combine parts that are already compressed. ``from_windows`` makes them."""
         super().__init__(
@@ -432,6 +435,7 @@ class Block(BlockHeader):
         self.events = events
         self.rare = rare
         self.packed_marks = packed_marks
+        self.requests = requests
 
     @classmethod
     def from_windows(
@@ -445,7 +449,9 @@ class Block(BlockHeader):
         packed_marks = compress(_encode_marks([window.marks for window in windows]))
         facet_indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
         events = PackedEvents.pack([window.chunks for window in windows], facet_indexes)
-        packed_bytes = len(packed_marks) + events.memory_bytes
+        requests = {index: encode_requests(window.requests) for index, window in enumerate(windows) if window.requests}
+        requests_bytes = sum(map(len, chain.from_iterable(requests.values())))
+        packed_bytes = len(packed_marks) + requests_bytes + events.memory_bytes
 
         window_counts = [window.counts for window in windows]
         total_counts = [sum(counts) for counts in zip(*window_counts, strict=True)]
@@ -483,7 +489,7 @@ class Block(BlockHeader):
             common=common,
             memory_bytes=header_bytes + packed_bytes + _BLOCK_OVERHEAD_BYTES,
         )
-        return cls(header, table, events, rare, packed_marks)
+        return cls(header, table, events, rare, packed_marks, requests)
 
     def marks(self) -> list[list[PublisherMark]]:
         """Return the marks of each window."""
@@ -492,6 +498,10 @@ class Block(BlockHeader):
     def marks_of(self, index: int) -> list[PublisherMark]:
         """Return the marks of the window with this index. Those of the others are not decoded."""
         return _decode_window_marks(_marks_by_window(self.packed_marks)[index])
+
+    def requests_of(self, index: int) -> tuple[OperatorRequest, ...]:
+        """Return the requests of the window with this index."""
+        return decode_requests(self.requests.get(index, ()))
 
 
 @lru_cache(maxsize=2)

@@ -1,7 +1,6 @@
 """The marks of a window, which say what happened to the streams of the publishers, and who these publishers are.
 
-A mark also stores the request of an operator to forget a node, or to start or end a silence; and the request of a
-daemon to forget a simulation. And it counts the streams that were refused for their token.
+A mark also removes a node or a simulation. Two further kinds are about no publisher: see ``disguised_marks``.
 """
 
 from bisect import bisect_left
@@ -107,7 +106,7 @@ class PublisherId:
 
 @dataclass(frozen=True, slots=True)
 class SilenceRequest:
-    """An operator's request to start a silence, or to end all.
+    """A request to start a silence, or to end all, as the releases up to 2.0.0 store and read it.
 
     :ivar duration_ms: counted from the end of the window that has the request; 0: all silences end.
     :ivar nodes: the numbers of its nodes, in order; empty: the whole cluster.
@@ -124,11 +123,7 @@ class SilenceRequest:
         return not self.duration_ms
 
     def to_mark(self) -> "PublisherMark":
-        """Return the mark that stores the request.
-
-        The mark looks like that of a refused watcher, so all folds but ``Silences`` skip it. So does the last version
-        without silences, which can therefore read a log or an incident file with such a mark.
-        """
+        """Return the mark that stores the request. It looks like that of a refused watcher, so the folds skip it."""
         placeholder = PublisherId(node=0, name="", incarnation=WATCHER)
         return PublisherMark(placeholder, first_seq=1, last_seq=0, refused=True, silence=self)
 

@@ -93,6 +93,8 @@ class SealedWindow(Window):
                 self.skipped = self.position.total_events - before.total_events - sum(self.counts)
             case "marks":
                 self.marks = tuple(self._block.marks_of(self._index))
+            case "requests":
+                self.requests = self._block.requests_of(self._index)
             case _:
                 super()._fill_slot(name)
 

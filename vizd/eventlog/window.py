@@ -14,6 +14,7 @@ from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Protocol
 
 from vizd.eventlog.marks import PublisherMark, limit_marks, marks_of_kept_events
+from vizd.eventlog.requests import OperatorRequest
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.facet import Facet, kind_table
 from vizd.events.json_layout import split_events
@@ -110,7 +111,7 @@ def count_kinds_by_type(kinds: bytes) -> list[int]:
 
 @dataclass(frozen=True, slots=True)
 class WindowDraft:
-    """A window that does not have its position in the log yet. ``Window`` describes its events and marks.
+    """A window that does not have its position in the log yet. ``Window`` describes its content.
 
     :ivar opened_ms: its start by the log's clock, in milliseconds since the Unix epoch.
     :ivar length_ms: its length by the same clock.
@@ -123,6 +124,7 @@ class WindowDraft:
     fragments: Sequence[bytes]
     marks: Sequence[PublisherMark]
     skipped: int = 0
+    requests: Sequence[OperatorRequest] = ()
 
     @classmethod
     def from_stored(
@@ -132,6 +134,7 @@ class WindowDraft:
         facets: Sequence[Facet | None],
         fragments: Sequence[bytes],
         marks: Sequence[PublisherMark],
+        requests: Sequence[OperatorRequest] = (),
     ) -> "WindowDraft":
         """Return a stored window without the events of unknown kinds, whose facets are ``None``.
 
@@ -142,10 +145,11 @@ class WindowDraft:
         known_facets = list(filter(None, facets))
         skipped = len(facets) - len(known_facets)
         if not skipped:
-            return cls(opened_ms, length_ms, known_facets, fragments, marks)
+            return cls(opened_ms, length_ms, known_facets, fragments, marks, requests=requests)
         known_indexes = [index for index, facet in enumerate(facets) if facet]
         known_marks = marks_of_kept_events(marks, known_indexes)
-        return cls(opened_ms, length_ms, known_facets, list(compress(fragments, facets)), known_marks, skipped)
+        known_fragments = list(compress(fragments, facets))
+        return cls(opened_ms, length_ms, known_facets, known_fragments, known_marks, skipped, requests)
 
     def with_limited_marks(self) -> "WindowDraft":
         """Return the draft with marks that can be stored. ``limit_marks`` says why each log needs this."""
@@ -205,6 +209,7 @@ class Window:
     :ivar kinds: ``Facet.kind_index`` of each event. With many shards, few events of a window share a facet, so
         readers select events by this column, without a loop in Python.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
+    :ivar requests: those of operators, in order of arrival. They apply after the events.
     :ivar counts: the number of events of each type, in the order of the catalogue.
     :ivar types: the types that occur. With this, ``kind_mask``, ``nodes`` and ``shards``, a window is its own
         ``WindowContents``.
@@ -228,6 +233,7 @@ class Window:
         "nodes",
         "origin",
         "position",
+        "requests",
         "seq",
         "shards",
         "skipped",
@@ -249,6 +255,7 @@ class Window:
         self.facets = draft.facets
         self.fragments = draft.fragments
         self.marks = tuple(draft.marks)
+        self.requests = tuple(draft.requests)
         self._joined: bytes | None = None
         self.skipped = draft.skipped
         self.position = Position(seq, events_before + len(draft.fragments) + draft.skipped, self.end_ms)
@@ -259,7 +266,7 @@ class Window:
             sum(map(len, draft.fragments))
             + len(draft.fragments) * _FRAGMENT_OVERHEAD_BYTES
             + len(set(draft.facets)) * _FACET_BYTES
-            + len(self.marks) * _MARK_BYTES
+            + (len(self.marks) + len(self.requests)) * _MARK_BYTES
             + _WINDOW_OVERHEAD_BYTES
         )
 

@@ -10,8 +10,10 @@ from dataclasses import dataclass, field
 import msgspec
 
 from vizd.eventlog.clock import LogClock
+from vizd.eventlog.disguised_marks import marks_of_requests
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.requests import OperatorRequest
 from vizd.eventlog.window import WindowDraft
 from vizd.events.facet import Facet
 
@@ -54,6 +56,7 @@ class _Content:
     facets: list[Facet] = field(default_factory=list)
     fragments: list[bytes] = field(default_factory=list)
     marks: list[PublisherMark] = field(default_factory=list)
+    requests: Sequence[OperatorRequest] = ()
 
 
 class WindowBuilder:
@@ -114,14 +117,24 @@ class WindowBuilder:
         """Let the next window with events start now. No message may be waiting. The parameters are as for ``tick``."""
         self._last_tick = self._read_clock(self._clock, now_ms, monotonic_ms)
 
-    def tick(self, messages: Iterable[ReceivedMessage], now_ms: int, monotonic_ms: int) -> None:
-        """Append the messages since the last tick.
+    def tick(
+        self,
+        messages: Iterable[ReceivedMessage],
+        now_ms: int,
+        monotonic_ms: int,
+        requests: Sequence[OperatorRequest] = (),
+    ) -> None:
+        """Append the messages since the last tick, and after them the requests of operators.
 
         :param now_ms: the wall clock in milliseconds since the Unix epoch; it may jump.
         :param monotonic_ms: a clock that does not jump.
         """
         now = self._read_clock(self._clock, now_ms, monotonic_ms)
         contents = list(self._join_messages(messages))
+        if requests:
+            contents = contents or [_Content()]
+            contents[-1].marks += marks_of_requests(requests)
+            contents[-1].requests = requests
         if contents:
             self._append(contents, self._last_tick, now)
         elif monotonic_ms >= self.quiet_until_ms:
@@ -169,6 +182,7 @@ class WindowBuilder:
                 facets=content.facets,
                 fragments=content.fragments,
                 marks=content.marks,
+                requests=content.requests,
             )
             self._log.append(draft)
             self.appended_count += 1

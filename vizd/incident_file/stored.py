@@ -27,7 +27,7 @@ Ms = Annotated[int, msgspec.Meta(ge=0, le=253_402_300_799_999)]
 FOLD_PARTS = ("coverage", "insight", "incidents")
 """The parts of a keyframe that cannot be computed from the windows of a file, because they depend on earlier ones."""
 StoredFolds = tuple[Position, Mapping[str, Iterable[bytes]]]
-"""A position, and the pieces of ``FOLD_PARTS`` there. Since release 1.0.0, the part ``storage`` was added."""
+"""A position, and the pieces of ``FOLD_PARTS`` there. Later releases have added ``storage`` and ``silences``."""
 _LONG_BEFORE_MS = 120_000
 """``start_timeline`` puts its events this long before the file: more than the widest record of a timeline covers."""
 

@@ -7,5 +7,5 @@ handler, and ``access`` checks each call.
 ``inbox``. Each tick of a timer moves them from there to the log. ``allowance`` and ``turns`` decide how much each node
 may deliver in a tick, and ``ack_pacer`` when the stored events are acked.
 
-``forget``, ``silence`` and ``node_queries`` handle the other calls.
+``operator_calls`` and ``node_queries`` handle the other calls.
 """

@@ -12,40 +12,41 @@ import grpc
 from google.protobuf.message import Message
 from grpc_health.v1 import health, health_pb2
 
-from vizd.eventlog.marks import PublisherMark
+from vizd.actions.errors import ActionError, Reason
+from vizd.actions.members import ClusterMember
 from vizd.ingest.access import AccessControl, MethodHandler
 from vizd.ingest.errors import CallError, parse_request
-from vizd.ingest.forget import ForgetCalls
-from vizd.ingest.inbox import Inbox
-from vizd.ingest.members import ClusterMember
 from vizd.ingest.node_queries import NodeQueries
-from vizd.ingest.operator_marks import OperatorMarks
+from vizd.ingest.operator_calls import GrpcActions, OperatorCalls, refuse_action
 from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.reflection import REFLECTION_SERVICES, Reflection
 from vizd.ingest.registry import Registry
-from vizd.ingest.silence import SilenceCalls
-from vizd.state.silences import Silence
 from vizd.wire import vizd_pb2
 
 __all__ = ["SERVICE", "ClusterCallbacks", "Methods"]
 
 SERVICE = vizd_pb2.DESCRIPTOR.services_by_name["VizIngestService"].full_name
+_STATUS_OF_REASON = {
+    Reason.INVALID: grpc.StatusCode.INVALID_ARGUMENT,
+    Reason.NOT_FOUND: grpc.StatusCode.NOT_FOUND,
+    Reason.CONFLICT: grpc.StatusCode.FAILED_PRECONDITION,
+    Reason.TOO_MANY: grpc.StatusCode.RESOURCE_EXHAUSTED,
+    Reason.UNAVAILABLE: grpc.StatusCode.UNAVAILABLE,
+    Reason.UNCONFIRMED: grpc.StatusCode.UNAVAILABLE,
+}
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterCallbacks:
     """What the handlers ask the daemon. Each is called in the reactor's thread, and may raise ``CallError``.
 
-    :ivar list_members: returns the members of the cluster, for the requests of operators.
-    :ivar list_silences: returns the silences that have not ended.
-    :ivar describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log stores
-        nothing.
+    :ivar actions: ``None``: the daemon has operators, who act only by HTTP.
+    :ivar describe_members: returns the members of the cluster, for ``DescribeNode``.
     :ivar has_real_nodes: returns whether a real node has published to the log.
     """
 
-    list_members: Callable[[], Sequence[ClusterMember]]
-    list_silences: Callable[[], Sequence[Silence]]
+    actions: GrpcActions | None
     describe_members: Callable[[], Sequence[ClusterMember]]
     has_real_nodes: Callable[[], bool]
 
@@ -57,7 +58,6 @@ class Methods:
         self,
         access_control: AccessControl,
         registry: Registry,
-        inbox: Inbox,
         cluster: ClusterCallbacks,
         ask_reactor: Callable[[Callable[[], Any]], Awaitable[Any]],
         claims: NodeClaims | None,
@@ -67,16 +67,13 @@ class Methods:
         :param claims: ``None``: no other daemon shares the log.
         """
         self._access_control = access_control
-        check_name = access_control.check_node_name
-        list_members = partial(ask_reactor, cluster.list_members)
-        list_silences = partial(ask_reactor, cluster.list_silences)
         describe_members = partial(ask_reactor, cluster.describe_members)
         has_real_nodes = partial(ask_reactor, cluster.has_real_nodes)
         self._health = health.aio.HealthServicer()
         self._node_queries = NodeQueries(registry, claims, describe_members, has_real_nodes)
-        self._operator_marks = OperatorMarks(inbox)
-        self._forget_calls = ForgetCalls(self._operator_marks, list_members, check_name)
-        self._silence_calls = SilenceCalls(self._operator_marks, list_members, list_silences, check_name)
+        self._operator_calls = None
+        if cluster.actions is not None:
+            self._operator_calls = OperatorCalls(cluster.actions, ask_reactor, access_control.check_node_name)
 
     async def start_serving(self) -> None:
         """Answer health checks with SERVING."""
@@ -85,13 +82,8 @@ class Methods:
             await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)
 
     async def stop_serving(self) -> None:
-        """Answer health checks with NOT_SERVING, and refuse further requests that would have to be stored."""
+        """Answer health checks with NOT_SERVING."""
         await self._health.enter_graceful_shutdown()
-        self._operator_marks.is_draining = True
-
-    def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
-        """Answer the requests of operators that wait for these marks, which the log has stored."""
-        self._operator_marks.acknowledge_marks(marks)
 
     def grpc_handlers(self, calls: PublishCalls) -> list[grpc.GenericRpcHandler]:
         """Return all services of the port, with ``calls`` as the handler of ``Publish``.
@@ -108,19 +100,30 @@ class Methods:
         return [grpc.method_handlers_generic_handler(name, methods) for name, methods in methods_by_service.items()]
 
     def _ingest_methods(self, calls: PublishCalls) -> dict[str, grpc.RpcMethodHandler]:
-        def unary(method: MethodHandler, request_type: type[Message]) -> grpc.RpcMethodHandler:
-            guarded = self._guard(_with_parsed_request(method, request_type), needs_token=True)
-            return grpc.unary_unary_rpc_method_handler(guarded, response_serializer=_serialize)
-
         publish = self._access_control.guard_publish(calls.publish)
+        queries = self._node_queries
         return {
             "Publish": grpc.stream_stream_rpc_method_handler(publish, response_serializer=_serialize),
-            "ListConnectedNodes": unary(self._node_queries.list_connected_nodes, vizd_pb2.ListConnectedNodesRequest),
-            "DescribeNode": unary(self._node_queries.describe_node, vizd_pb2.DescribeNodeRequest),
-            "ForgetNode": unary(self._forget_calls.forget_node, vizd_pb2.ForgetNodeRequest),
-            "BeginSilence": unary(self._silence_calls.begin_silence, vizd_pb2.BeginSilenceRequest),
-            "EndSilences": unary(self._silence_calls.end_silences, vizd_pb2.EndSilencesRequest),
+            "ListConnectedNodes": self._unary(queries.list_connected_nodes, vizd_pb2.ListConnectedNodesRequest),
+            "DescribeNode": self._unary(queries.describe_node, vizd_pb2.DescribeNodeRequest),
+            **self._action_methods(),
         }
+
+    def _action_methods(self) -> dict[str, grpc.RpcMethodHandler]:
+        calls = self._operator_calls
+        if calls is None:
+            # An operator's token is not valid on this port, and its owner has to learn where to use it.
+            refusal = grpc.unary_unary_rpc_method_handler(self._guard(refuse_action, needs_token=False))
+            return dict.fromkeys(("ForgetNode", "BeginSilence", "EndSilences"), refusal)
+        return {
+            "ForgetNode": self._unary(calls.forget_node, vizd_pb2.ForgetNodeRequest),
+            "BeginSilence": self._unary(calls.begin_silence, vizd_pb2.BeginSilenceRequest),
+            "EndSilences": self._unary(calls.end_silences, vizd_pb2.EndSilencesRequest),
+        }
+
+    def _unary(self, method: MethodHandler, request_type: type[Message]) -> grpc.RpcMethodHandler:
+        guarded = self._guard(_with_parsed_request(method, request_type), needs_token=True)
+        return grpc.unary_unary_rpc_method_handler(guarded, response_serializer=_serialize)
 
     def _health_methods(self) -> dict[str, grpc.RpcMethodHandler]:
         request_type = health_pb2.HealthCheckRequest
@@ -152,13 +155,15 @@ def _with_parsed_request(method: MethodHandler, request_type: type[Message]) -> 
 
 
 def _with_error_status(method: MethodHandler) -> MethodHandler:
-    """Return a handler that ends the call with the status of a ``CallError`` if ``method`` raises one."""
+    """Return a handler that ends the call with the status of a ``CallError`` or an ``ActionError`` of ``method``."""
 
     async def handle(request: Any, context: Any) -> Any:
         try:
             return await method(request, context)
         except CallError as error:
             await context.abort(grpc.StatusCode[error.code], error.details)
+        except ActionError as error:
+            await context.abort(_STATUS_OF_REASON[error.reason], error.text)
 
     return handle
 

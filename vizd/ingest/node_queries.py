@@ -7,8 +7,8 @@ node before it publishes for it. See ``docs/reference/grpc.md``.
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
+from vizd.actions.members import ClusterMember
 from vizd.events.watchers import is_watcher
-from vizd.ingest.members import ClusterMember
 from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.registry import Registry
 from vizd.wire.vizd_pb2 import (

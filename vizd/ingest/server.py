@@ -105,7 +105,7 @@ class GrpcServer:
             on_invalid_publish_token=TokenRefusalMarks(inbox, self._loop.call_later).count_refusal,
             monotonic=self._loop.time,
         )
-        self._methods = Methods(self._access_control, registry, inbox, cluster, ask_reactor, claims)
+        self._methods = Methods(self._access_control, registry, cluster, ask_reactor, claims)
 
         # These need a running loop, so ``_start`` makes them.
         self._server: Any = None
@@ -166,13 +166,9 @@ class GrpcServer:
         return port
 
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
-        """Send the acks and the answers that wait for these marks, which the log has stored."""
+        """Send the acks that wait for these marks, which the log has stored."""
         if marks and self._calls is not None:
-            self.call_soon(self._acknowledge_marks, self._calls, marks)
-
-    def _acknowledge_marks(self, calls: PublishCalls, marks: Sequence[PublisherMark]) -> None:
-        calls.acknowledge_marks(marks)
-        self._methods.acknowledge_marks(marks)
+            self.call_soon(self._calls.acknowledge_marks, marks)
 
     def release_node(self, node: int) -> None:
         """End the stream of a node that belongs to another daemon now."""

@@ -15,6 +15,8 @@ from vizd.messages.availability import Unrecorded
 from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
 
 __all__ = [
+    "Acknowledgement",
+    "Action",
     "Advice",
     "Change",
     "ClusterSummary",
@@ -110,6 +112,24 @@ class Impact(TypedDict):
     ]
 
 
+class Acknowledgement(TypedDict):
+    """An operator works on an incident, which stops its reminders."""
+
+    by: Annotated[str | None, "the name of the operator"]
+    at_ms: Annotated[Ms, "when it was made"]
+    until_ms: Annotated[Ms, "when it ends at the latest"]
+    note: Annotated[str, "the operator's text; can be empty"]
+
+
+class Action(TypedDict):
+    """One thing that an operator has done."""
+
+    at_ms: Annotated[Ms, "when it took effect; a silence can be older than the incident"]
+    kind: Annotated[str, "`acknowledged`, `withdrawn`, `lapsed`, `silenced`, `unsilenced` or `forgotten`"]
+    by: Annotated[str | None, "the name of the operator; `null` without operators, and for `lapsed`"]
+    text: Annotated[str, "one sentence, with the name, and the note or reason"]
+
+
 class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=True, kw_only=True):
     """Findings that belong together have opened, changed or ended. A later message with the same `id` replaces it."""
 
@@ -133,6 +153,8 @@ class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=Tr
     impact: Annotated[Impact | None, Impact, "what users of the database have noticed; it stays after the end"] = None
     advice: Annotated[list[Advice], "up to three things to do, the most urgent first; afterwards, what to look at"] = []
     archived: Annotated[bool, "`true` if only the archive still has it"] = False
+    acknowledgement: Annotated[Acknowledgement | None, "`null` unless an operator works on the open incident"] = None
+    actions: Annotated[list[Action], "up to 50 things that operators have done, in the order of time"] = []
 
 
 class Incident(TypedDict):
@@ -158,6 +180,8 @@ class Incident(TypedDict):
     impact: Impact | None
     advice: list[Advice]
     archived: bool
+    acknowledgement: Acknowledgement | None
+    actions: list[Action]
 
 
 class _NodeCounts(TypedDict):
@@ -197,9 +221,12 @@ class Stale(TypedDict):
 class Silence(TypedDict):
     """A time of planned work in which no notifications are sent."""
 
+    # The daemon always sends these two. A client also accepts the silence of an older one.
+    id: Annotated[NotRequired[str], str, "identifies the silence"]
+    by: Annotated[NotRequired[str | None], str | None, "the name of its owner; `null` if it was made without operators"]
     nodes: Annotated[list[U32], "the nodes that it is for; empty: the whole cluster"]
     about: Annotated[str, "these nodes as text, such as `nodes 2 and 3`; empty for the whole cluster"]
-    from_ms: Annotated[Ms, "when it began"]
+    from_ms: Annotated[Ms, "when it begins"]
     until_ms: Annotated[Ms, "when it ends"]
     reason: Annotated[str, "the operator's text; can be empty"]
 

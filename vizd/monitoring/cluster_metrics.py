@@ -134,7 +134,7 @@ class ClusterCollector(Collector):
             remaining_s = (silence.until_ms - now_ms) / 1_000
             # A silence that names no node is for the whole cluster.
             if not silence.nodes:
-                cluster_remaining_s = remaining_s
+                cluster_remaining_s = max(cluster_remaining_s, remaining_s)
             for node in silence.nodes:
                 remaining_by_node_s[node] = max(remaining_s, remaining_by_node_s.get(node, 0.0))
         yield single_series(defined.SILENCE, cluster_remaining_s)

@@ -16,14 +16,16 @@ SECURITY_SCHEMES = {
     "token": {
         "type": "http",
         "scheme": "bearer",
-        "description": "a line of --token-file; not needed if the daemon has no token file",
+        "description": "a token of --token-file or --operator-token-file; reading needs none without --token-file",
     }
 }
 _DESCRIPTION = """\
 Events and state of a running NoriKV cluster. `/api/asyncapi.json` describes the WebSocket at `/ws/events`.
 
-Every endpoint also answers HEAD and OPTIONS. The answer to other methods is 405, and to other paths 404, both with an
-`Error`. A path with parameters answers 400 to an unknown one that is near one of them or that another path takes, and
+Every path also answers OPTIONS, and HEAD if it answers GET. The answer to other methods is 405, and to other paths 404,
+both with an `Error`. POST and DELETE need an operator's token, and take no query.
+
+A path with parameters answers 400 to an unknown one that is near one of them or that another path takes, and
 to a list with `;`. Other unknown parameters are ignored. A boolean without a value is true. Repeated lists are joined;
 of other parameters, the last value is used. The answer to a request whose Origin or Host is not allowed is 403. Later
 versions may add properties to objects."""
@@ -35,16 +37,23 @@ class _ErrorResponse(NamedTuple):
 
 
 _ERRORS = {
-    400: _ErrorResponse("BadRequest", "A parameter or its name is invalid; the message says what is valid."),
+    400: _ErrorResponse("BadRequest", "A parameter, its name or the body is invalid; the message says what is valid."),
     401: _ErrorResponse("Unauthorized", "The token is missing or invalid."),
     403: _ErrorResponse(
-        "Forbidden", "The Origin or the Host is not allowed; or the code is UNAUTHENTICATED, as for 401."
+        "Forbidden",
+        "The Origin or the Host is not allowed, or the caller may not act; or the code is UNAUTHENTICATED, as for 401.",
     ),
-    404: _ErrorResponse("NotFound", "There is no such path, or no such incident."),
-    405: _ErrorResponse("MethodNotAllowed", "Only GET, HEAD and OPTIONS are supported."),
+    404: _ErrorResponse("NotFound", "There is no such path, incident, silence, acknowledgement or node."),
+    405: _ErrorResponse("MethodNotAllowed", "The path does not support this method."),
+    409: _ErrorResponse("Conflict", "The incident has ended, the node is sending, or there are too many silences."),
     410: _ErrorResponse("Gone", "The requested time is too old; the message contains the oldest available time."),
+    413: _ErrorResponse("TooLarge", "The body is longer than 16 KiB."),
     429: _ErrorResponse("TooManyRequests", "There were too many requests or invalid tokens from this address."),
-    503: _ErrorResponse("Unavailable", "Too many requests of this kind are in progress; try again."),
+    503: _ErrorResponse(
+        "Unavailable",
+        "Too many requests of this kind are in progress, or an action was not stored; try again. After the code"
+        " `unconfirmed`, the action may still take effect.",
+    ),
 }
 """The shared responses of the document, by HTTP status."""
 _LICENSE = {"name": "MIT", "identifier": "MIT"}
@@ -94,8 +103,10 @@ class Parameter(Generic[T]):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """The GET request of one path, and its answers.
+    """One method of one path, and its answers. Any method but GET is an action, which needs an operator.
 
+    :ivar status: that of a successful answer.
+    :ivar body: the schema of the JSON of the request, which can have no further fields; ``None``: it has no body.
     :ivar name: the ``operationId``.
     :ivar summary: what the answer contains, in one line.
     :ivar schemas: the schemas that it adds to the document, by name.
@@ -106,6 +117,9 @@ class Operation:
     """
 
     path: str
+    method: str = "GET"
+    status: int = 200
+    body: Schema | None = None
     name: str
     summary: str
     parameters: Sequence[Parameter[Any]] = ()
@@ -125,15 +139,17 @@ class Operation:
 def openapi_document(operations: Sequence[Operation], shared_schemas: Mapping[str, Schema]) -> dict[str, Any]:
     """Return the document as JSON values."""
     schemas = {**shared_schemas, "Error": _ERROR}
+    paths: dict[str, dict[str, Any]] = {}
     for operation in operations:
         schemas.update(operation.schemas)
+        paths.setdefault(operation.path, {})[operation.method.lower()] = _describe_operation(operation)
     return {
         "openapi": "3.1.0",
         "info": {"title": "norikv-vizd", "version": __version__, "description": _DESCRIPTION, "license": _LICENSE},
         "servers": [{"url": "/"}],
         # The empty alternative says that a daemon may need no token.
         "security": [{"token": []}, {}],
-        "paths": {operation.path: {"get": _describe_operation(operation)} for operation in operations},
+        "paths": paths,
         "components": {
             "schemas": schemas,
             "responses": {error.name: _error_response(status, error.description) for status, error in _ERRORS.items()},
@@ -151,6 +167,12 @@ def _describe_operation(operation: Operation) -> dict[str, Any]:
     }
     if operation.access is not Access.PROTECTED:
         description["security"] = []
+    elif operation.method != "GET":
+        description["security"] = [{"token": []}]
+    if operation.body is not None:
+        schema = operation.body | {"additionalProperties": False}
+        content = {"application/json": {"schema": schema}}
+        description["requestBody"] = {"required": "required" in schema, "content": content}
     return description
 
 
@@ -173,9 +195,10 @@ def _describe_responses(operation: Operation) -> dict[str, Any]:
     if content is None:
         answer_schema = next(iter(operation.schemas))
         content = {"application/json": {"schema": ref(answer_schema)}}
-    responses: dict[str, Any] = {"200": {"description": operation.summary, "content": content}}
+    success: dict[str, Any] = {"description": operation.summary, "content": content}
     if operation.headers:
-        responses["200"]["headers"] = operation.headers
+        success["headers"] = operation.headers
+    responses = {str(operation.status): success}
     for status in _error_statuses(operation):
         responses[str(status)] = {"$ref": f"#/components/responses/{_ERRORS[status].name}"}
     if operation.fails_when:
@@ -187,6 +210,8 @@ def _error_statuses(operation: Operation) -> list[int]:
     statuses = {*operation.refusals, *_ACCESS_STATUSES[operation.access]}
     if operation.query_names:
         statuses.add(400)
+    if operation.method != "GET":
+        statuses |= {400, 413, 503}
     return sorted(statuses)
 
 

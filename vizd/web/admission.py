@@ -22,6 +22,7 @@ from vizd.access.hosts import (
     parse_host_and_port,
     parse_origin,
 )
+from vizd.access.operators import OperatorFile
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.token_holders import TokenHolders
 from vizd.access.tokens import FailedTokens, TokenFile
@@ -70,7 +71,8 @@ class Admission:
     :ivar interfaces: the addresses that the daemon listens on.
     :ivar hosts: the allowed hosts besides loopback and ``interfaces``, in lower case.
     :ivar origins: the allowed origins of other sites; ``None``: those of this machine, on any port.
-    :ivar tokens: the valid tokens; ``None``: no token is needed.
+    :ivar tokens: those of viewers; ``None``: reading needs no token.
+    :ivar operators: the tokens that can read and act; ``None``: no request changes anything.
     :ivar trusted_proxies: the addresses of proxies that report the addresses of their clients.
     :ivar refusals: the number of refused requests, by ``Refused.code``. Whoever sends a refusal counts it here.
     :ivar failed_tokens: limits the invalid tokens of each client.
@@ -82,6 +84,7 @@ class Admission:
     hosts: frozenset[str] = frozenset()
     origins: frozenset[Origin] | None = None
     tokens: TokenFile | None = None
+    operators: OperatorFile | None = None
     trusted_proxies: frozenset[Network] = frozenset()
     refusals: Counter[str] = field(default_factory=Counter)
     failed_tokens: FailedTokens = field(default_factory=lambda: FailedTokens(time.monotonic))
@@ -97,7 +100,7 @@ class Admission:
     _token_holders: TokenHolders = field(init=False)
 
     def __post_init__(self) -> None:
-        self._token_holders = TokenHolders(self.tokens)
+        self._token_holders = TokenHolders(self.tokens, self.operators)
 
     def check_host(self, header: str | None) -> None:
         """Check the value of the Host header; ``None``: the request has none.
@@ -134,22 +137,57 @@ class Admission:
             )
 
     def check_token(self, authorizations: Sequence[str], client: str) -> None:
-        """Check the token of a request.
+        """Check that a request may read.
 
         :param authorizations: the tokens of the request, each as ``Bearer TOKEN``. There must be exactly one.
         :param client: the address under which an invalid token is counted.
         :raises Refused: 401, or 429 if the address has sent too many invalid tokens.
         """
-        if self.tokens is None:
-            return
-        if len(authorizations) == 1 and self.tokens.accepts_header(authorizations[0]):
-            return
+        if self.tokens is not None:
+            self.identify(authorizations, client)
+
+    def identify(self, authorizations: Sequence[str], client: str) -> str | None:
+        """Return the name of the operator who sends a request; ``None`` for a viewer.
+
+        Unlike ``check_token``, it refuses a wrong token even if reading needs none. The rest is the same.
+        """
+        if not authorizations and self.tokens is None:
+            return None
+        if len(authorizations) == 1:
+            name = self.operators.name_of(authorizations[0]) if self.operators else None
+            if name is not None or (self.tokens is not None and self.tokens.accepts_header(authorizations[0])):
+                return name
+        raise self._token_refusal(authorizations, client)
+
+    def check_operator(self, authorizations: Sequence[str], client: str) -> str:
+        """Check that a request may act, and return the name of its operator. The parameters are as for ``check_token``.
+
+        :raises Refused: as ``check_token``; or 403 for a viewer, and if the daemon has no operators.
+        """
+        # Pages of the same machine and undeclared proxies reach this port, so even loopback is no proof of anything.
+        if self.operators is None:
+            raise Refused(
+                403,
+                "no_operators",
+                "HTTP changes nothing on a daemon without operators: start it with --operator-token-file",
+            )
+        if not authorizations:
+            raise self._token_refusal(authorizations, client)
+        name = self.identify(authorizations, client)
+        if name is None:
+            raise Refused(
+                403, "not_operator", "this token is a viewer's, and can only read: use one of --operator-token-file"
+            )
+        return name
+
+    def _token_refusal(self, authorizations: Sequence[str], client: str) -> Refused:
+        """Count a request without a valid token, and return its refusal."""
         # A request without a token guesses nothing, so it does not count as a failure.
         if authorizations:
             is_within_limit = self.failed_tokens.record_failure(client)
             if not is_within_limit:
                 text = "too many invalid tokens from this address"
-                raise Refused(429, "wrong_tokens", text, self.failed_tokens.retry_after_s())
+                return Refused(429, "wrong_tokens", text, self.failed_tokens.retry_after_s())
 
         if not authorizations:
             problem = "a token is required"
@@ -157,7 +195,7 @@ class Admission:
             problem = "invalid token"
         else:
             problem = "more than one token"
-        raise Refused(
+        return Refused(
             401,
             "UNAUTHENTICATED",
             f"{problem}: send one valid token in the header Authorization: Bearer TOKEN,"

@@ -53,6 +53,8 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
     def __init__(self, parts: _Parts) -> None:
         super().__init__(parts.admission, self.operation.access)
         self.parts = parts
+        if self.operation.method != "GET":
+            self.methods = self.path_methods = (self.operation.method.encode(),)
 
     def query(self, request: Request) -> Query:
         """Return the declared parameters of a request."""

@@ -5,6 +5,7 @@ An ``Endpoint`` checks each request with the rules of ``admission`` before it an
 
 import json
 import re
+from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Any, ClassVar
 
@@ -21,9 +22,9 @@ from vizd.web.log_text import host_of, without_quoted
 from vizd.web.query import InvalidParameter
 from vizd.web.request_headers import header, headers, is_websocket, list_header
 
-__all__ = ["Endpoint", "internal_error", "peer_address", "send_body", "send_json", "uses_tls"]
+__all__ = ["READ_METHODS", "Endpoint", "internal_error", "peer_address", "send_body", "send_json", "uses_tls"]
 
-_METHODS = b"GET, HEAD, OPTIONS"
+READ_METHODS = (b"GET", b"HEAD")
 TOKEN_HEADER = "vizd-token"  # noqa: S105 -- a name, no token
 """Carries the token if a proxy needs ``Authorization`` for its own passwords."""
 _PASSWORD_SCHEMES = ("basic ", "digest ", "negotiate ", "ntlm ")
@@ -82,13 +83,15 @@ def _is_browser_with_password(request: Request) -> bool:
 
 
 class Endpoint(Resource):
-    """A resource that answers GET, HEAD and OPTIONS. A subclass implements ``get``.
+    """A resource that answers its ``methods``, and OPTIONS. A subclass implements ``get``.
 
-    :cvar methods: the methods that ``get`` answers; ``None``: all.
+    :ivar methods: the methods that ``get`` answers; ``None``: all.
+    :ivar path_methods: these, and the methods of the other endpoints at its path.
     :cvar log_source: the ``source`` of its log lines.
     """
 
-    methods: ClassVar[frozenset[bytes] | None] = frozenset([b"GET", b"HEAD"])
+    methods: Sequence[bytes] | None = READ_METHODS
+    path_methods: Sequence[bytes] = READ_METHODS
     log_source: ClassVar[str] = "site"
 
     def __init__(self, admission: Admission, access: Access = Access.PROTECTED) -> None:
@@ -109,7 +112,7 @@ class Endpoint(Resource):
         """Do nothing. This is called once for each request that has passed the access rules."""
 
     def get(self, request: Request) -> bytes | int:
-        """Answer a GET or HEAD request with a body or ``NOT_DONE_YET``.
+        """Answer a request with a body or ``NOT_DONE_YET``.
 
         :raises Refused: the request is refused.
         :raises InvalidParameter: a parameter is invalid.
@@ -158,11 +161,16 @@ class Endpoint(Resource):
         if self._access is Access.PROTECTED:
             self._admission.check_token(self.authorization_values(request), self.client_of(request).address)
         if self.methods is not None and request.method not in self.methods:
-            request.setHeader(b"Allow", _METHODS)
+            request.setHeader(b"Allow", self._allow_header)
             method = request.method[:20].decode("latin-1")
-            raise Refused(405, "method", f"{method} is not supported: use GET")
+            supported = " or ".join(each.decode() for each in self.path_methods if each != b"HEAD")
+            raise Refused(405, "method", f"{method} is not supported: use {supported}")
         self.before_get(request)
         return self.get(request)
+
+    @property
+    def _allow_header(self) -> bytes:
+        return b", ".join([*self.path_methods, b"OPTIONS"])
 
     def _check_request(self, request: Request) -> None:
         hosts = headers(request, "host")
@@ -203,8 +211,8 @@ class Endpoint(Resource):
 
     def _answer_preflight(self, request: Request) -> int:
         request.setResponseCode(204)
-        request.setHeader(b"Allow", _METHODS)
-        request.setHeader(b"Access-Control-Allow-Methods", _METHODS)
+        request.setHeader(b"Allow", self._allow_header)
+        request.setHeader(b"Access-Control-Allow-Methods", self._allow_header)
         # Any header is allowed. A browser reads this only if ``_check_origin`` has allowed the page.
         requested = filter(_HEADER_NAME.fullmatch, list_header(request, "access-control-request-headers"))
         allowed = dict.fromkeys(["authorization", "accept", *requested])

@@ -21,6 +21,7 @@ from vizd.incident_file.stored import Index, LogHeader, Piece, StoredFolds, star
 from vizd.incident_file.writer import CHUNK_BYTES, IncidentWriter
 from vizd.state.newest.keyframe import encode_view
 from vizd.state.newest.view import View
+from vizd.state.silences import SILENCES_PART
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.gaps import gap_fields, trimmed_gap
@@ -230,6 +231,7 @@ class _Export:
             "insight": parts.insight.keyframe(time_range),
             "incidents": parts.incidents.keyframe(time_range),
             STORAGE_PART: parts.storage.keyframe(time_range),
+            SILENCES_PART: parts.silences.keyframe(time_range),
         }
         return parts.log.head, keyframes
 

@@ -29,6 +29,7 @@ from vizd.web.tcp_progress import StallTimeout
 from vizd.web.write_buffer import call_when_sent
 
 __all__ = [
+    "MAX_BODY_BYTES",
     "MAX_PARAMETERS",
     "REQUESTS_PER_ITERATION",
     "REQUEST_TIMEOUT_S",
@@ -47,6 +48,8 @@ IDLE_TIMEOUT_S = 75
 """The time between two requests. It is above the common interval of 60 s, so that no close meets the next request."""
 MAX_HEADER_BYTES = 128 * 1024
 """The size of the request line and all headers together. A filter by 10,000 nodes fits in the request line."""
+MAX_BODY_BYTES = 16 * 1024
+"""The size of the body of an action. A silence for 64 nodes with long names fits in it."""
 MAX_PARAMETERS = 1_100
 """The number of parameters in a query. Each one takes time to parse. axios sends a list of 1,024 shards as so many."""
 MAX_INVALID_ESCAPES = 1_024
@@ -278,13 +281,15 @@ class HttpConnection(HTTPChannel):
 class BoundedRequest(Request):
     """A request that is quick to parse, and waits if too many others have started in this reactor iteration.
 
-    Its body and cookies are discarded, because no endpoint uses them.
+    Its cookies are discarded, because no endpoint uses them.
 
+    :ivar body: its first bytes; one more than ``MAX_BODY_BYTES`` if it is too long.
     :ivar target_problem: why its target was not parsed; ``None`` if it was. ``Endpoint`` refuses such a request.
     :ivar received_s: when it was complete, by ``time.monotonic``.
     :ivar route: the path of its endpoint, with placeholders such as ``{id}``. ``Root`` sets it.
     """
 
+    body = b""
     target_problem: str | None = None
     received_s = 0.0
     route = "an unknown path"
@@ -292,11 +297,14 @@ class BoundedRequest(Request):
     channel: HttpConnection
 
     def gotLength(self, length: int | None) -> None:
-        """Prepare an empty body. Twisted would open a temporary file for a long one."""
+        """Give Twisted an empty body. It would open a temporary file for a long one, and parse that of a form."""
         self.content = BytesIO()
 
     def handleContentChunk(self, data: bytes) -> None:
-        """Discard the data."""
+        """Keep the data up to the limit, and discard the rest."""
+        room = MAX_BODY_BYTES + 1 - len(self.body)
+        if room:
+            self.body += data[:room]
 
     def parseCookies(self) -> None:
         """Ignore cookies."""

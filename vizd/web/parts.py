@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from vizd.actions.all_actions import Actions
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.availability.fold import MAX_STEP_MS, Availability
 from vizd.diagnosis.availability.unrecorded import unrecorded_times
@@ -27,6 +28,7 @@ from vizd.messages.websocket import Loss
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import TRUNCATED, timestamp
 from vizd.state.coverage import Coverage
+from vizd.state.silences import Silences
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.history import log_from_ms
 from vizd.web.read_slots import ReadSlots
@@ -64,6 +66,7 @@ class DaemonParts(StreamParts):
     :ivar stored_folds: the folds as that file stores them, which an export of it copies.
     :ivar file_times: when the daemon of that file has stored windows. A file has no record of availability.
     :ivar archive: ``None``: the daemon has none.
+    :ivar actions: what operators can do; ``None`` for a file.
     """
 
     file_slots: ReadSlots = field(default_factory=ReadSlots)
@@ -75,6 +78,7 @@ class DaemonParts(StreamParts):
     storage: Storage
     insight: Insight
     incidents: Incidents
+    silences: Silences
     availability: Availability
     present: Present
     health: Callable[[], tuple[int, dict[str, Any]]]
@@ -85,6 +89,7 @@ class DaemonParts(StreamParts):
     stored_folds: StoredFolds | None = None
     file_times: Sequence[tuple[int, int]] = ()
     archive: Archive | None = None
+    actions: Actions | None = None
     cluster_name: str | None = None
 
     def at_field(self, requested_ms: int | None) -> dict[str, Any]:

@@ -3,10 +3,13 @@
 To add an endpoint, write its class in ``vizd.web.endpoints`` and list it in ``ENDPOINTS``.
 """
 
+from collections import defaultdict
+from collections.abc import Sequence
 from functools import cached_property
 from typing import Any
 
 import msgspec
+from twisted.web.resource import IResource
 from twisted.web.server import Request
 
 from vizd.schema.asyncapi import asyncapi_document
@@ -16,6 +19,7 @@ from vizd.schema.shared import shared_schemas
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body
 from vizd.web.endpoints import (
+    actions,
     archive,
     availability,
     history,
@@ -30,7 +34,7 @@ from vizd.web.endpoints import (
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
-from vizd.web.site import Root, with_gzip
+from vizd.web.site import ByMethod, Root, with_gzip
 from vizd.web.websocket.endpoint import EventsEndpoint
 
 __all__ = ["ENDPOINTS", "asyncapi", "create_root", "openapi"]
@@ -110,6 +114,13 @@ ENDPOINTS: tuple[type[ApiEndpoint[Any]], ...] = (
     incidents.ReachabilityEndpoint,
     incidents.CopiesEndpoint,
     availability.AvailabilityEndpoint,
+    actions.OperatorEndpoint,
+    actions.SilencesEndpoint,
+    actions.BeginSilenceEndpoint,
+    actions.EndSilenceEndpoint,
+    actions.AcknowledgeEndpoint,
+    actions.WithdrawEndpoint,
+    actions.ForgetEndpoint,
     _OpenApiEndpoint,
     _AsyncApiEndpoint,
     monitoring.MetricsEndpoint,
@@ -131,8 +142,20 @@ def create_root(parts: DaemonParts, archived: OpenedFiles | None = None) -> Root
         root.add_endpoint(path, file)
 
     endpoint_classes: list[type[ApiEndpoint[Any]]] = [*ENDPOINTS, EventsEndpoint]
+    endpoints_by_path = defaultdict(list)
     for endpoint_class in endpoint_classes:
-        endpoint = endpoint_class(parts)
-        resource = with_gzip(endpoint) if endpoint.is_compressed else endpoint
-        root.add_endpoint(endpoint.operation.path, resource)
+        endpoints_by_path[endpoint_class.operation.path].append(endpoint_class(parts))
+    for path, endpoints in endpoints_by_path.items():
+        root.add_endpoint(path, _join_methods(endpoints))
     return root
+
+
+def _join_methods(endpoints: Sequence[ApiEndpoint[Any]]) -> ByMethod:
+    """Return the resource for the endpoints of one path."""
+    resources: dict[bytes, IResource] = {}
+    for endpoint in endpoints:
+        resource = with_gzip(endpoint) if endpoint.is_compressed else endpoint
+        resources |= dict.fromkeys(endpoint.path_methods, resource)
+    for endpoint in endpoints:
+        endpoint.path_methods = list(resources)
+    return ByMethod(resources)

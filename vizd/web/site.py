@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, cast
 
 from twisted.internet.interfaces import IReactorTime
@@ -25,7 +25,7 @@ from vizd.web.log_text import host_of
 from vizd.web.request_headers import accepts_gzip
 from vizd.web.scheduling import IterationLimit
 
-__all__ = ["HttpSite", "Root", "make_site", "with_gzip"]
+__all__ = ["ByMethod", "HttpSite", "Root", "make_site", "with_gzip"]
 
 _logger = Logger("vizd.site")
 
@@ -69,6 +69,18 @@ def with_gzip(resource: Resource) -> IResource:
     return wrapped
 
 
+class ByMethod(Resource):
+    """The endpoints of one path. The first one also refuses unknown methods, and answers OPTIONS."""
+
+    def __init__(self, endpoints: Mapping[bytes, IResource]) -> None:
+        super().__init__()
+        self._endpoints = endpoints
+
+    def endpoint_for(self, request: Request) -> IResource:
+        """Return the endpoint that answers a request."""
+        return self._endpoints.get(request.method) or next(iter(self._endpoints.values()))
+
+
 class Root(Resource):
     """Finds endpoints by their whole path."""
 
@@ -109,9 +121,13 @@ class Root(Resource):
         request.render(endpoint)
 
     def getChildWithDefault(self, path: bytes, request: Request) -> IResource:
-        """Return the endpoint at the whole path of the request."""
+        """Return the endpoint for the whole path and the method of the request."""
         # Without this, Twisted would look for children of the endpoint with the remaining segments.
         request.postpath = []
+        found = self._find_by_path(request)
+        return found.endpoint_for(request) if isinstance(found, ByMethod) else found
+
+    def _find_by_path(self, request: Request) -> IResource:
         # Proxies that replace a prefix often double the first slash.
         path = b"/" + request.path.lstrip(b"/")
         if path in self._endpoints:

@@ -3,7 +3,9 @@
 from collections.abc import Sequence
 
 from tests.support.events.decoded import WindowEvent
+from vizd.eventlog.disguised_marks import marks_of_requests
 from vizd.eventlog.marks import CLOSED, PublisherId, PublisherMark
+from vizd.eventlog.requests import OperatorRequest
 from vizd.eventlog.window import Window, WindowDraft
 
 
@@ -14,15 +16,19 @@ class Windows:
         self._seq = self._events = self._start_ms = 0
 
     def make(
-        self, at_ms: int, events: Sequence[WindowEvent] = (), marks: Sequence[PublisherMark] = (), length_ms: int = 50
+        self,
+        at_ms: int,
+        events: Sequence[WindowEvent] = (),
+        marks: Sequence[PublisherMark] = (),
+        length_ms: int = 50,
+        requests: Sequence[OperatorRequest] = (),
     ) -> Window:
         """Return the next window. It starts at ``at_ms``, but at least 1 ms after the start of the previous one."""
         self._seq += 1
         self._start_ms = max(at_ms, self._start_ms + 1)
         facets, fragments = [facet for facet, _ in events], [text for _, text in events]
-        made = Window(
-            self._seq, self._start_ms, "test", WindowDraft(at_ms, length_ms, facets, fragments, marks), self._events
-        )
+        draft = WindowDraft(at_ms, length_ms, facets, fragments, [*marks, *marks_of_requests(requests)], 0, requests)
+        made = Window(self._seq, self._start_ms, "test", draft, self._events)
         self._events = made.position.total_events
         return made
 

@@ -3,6 +3,7 @@
 Each wait has a timeout, and ends as soon as its condition holds.
 """
 
+import inspect
 import queue
 import socket
 import struct
@@ -15,6 +16,7 @@ from typing import Any
 import grpc
 from twisted.trial.unittest import TestCase
 
+from tests.support.actions import ActingDaemon
 from tests.support.grpc.channels import close_channel
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
@@ -23,6 +25,7 @@ from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.methods import SERVICE, ClusterCallbacks
+from vizd.ingest.operator_calls import GrpcActions
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
 from vizd.ingest.server import GrpcServer, ServerSettings
@@ -35,12 +38,17 @@ PUBLISH = f"/{SERVICE}/Publish"
 Metadata = Sequence[tuple[str, str]]
 NOW_MS = 1_764_547_200_000
 """The time of the daemon's wall clock, which stands still."""
-EMPTY_CLUSTER = ClusterCallbacks(list_members=tuple, list_silences=tuple, describe_members=tuple, has_real_nodes=bool)
+_ACTING = ActingDaemon()
+EMPTY_CLUSTER = ClusterCallbacks(
+    GrpcActions(_ACTING.silences, _ACTING.removals, _ACTING.list_members), describe_members=tuple, has_real_nodes=bool
+)
+"""Its clock stands still, so it can only refuse actions."""
 
 
 async def ask_directly(question: Callable[[], Any]) -> Any:
     """Replace ``ask_reactor`` for a server without a reactor."""
-    return question()
+    answer = question()
+    return await answer if inspect.iscoroutine(answer) else answer
 
 
 def ingest_service(registry: Registry, inbox: Inbox, reactor: Any, port: int = 0) -> IngestService:

@@ -29,6 +29,7 @@ def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
     folds = Folds(Settings(3_600_000))
     parts = {"log": log, "wall_ms": lambda: 2**64, "present": Present(folds.silences, folds.cluster)} | parts
     parts = {"coverage": folds.coverage, "availability": folds.availability, "file_times": ()} | parts
+    parts.setdefault("silences", folds.silences)
     parts.setdefault("file_slots", ReadSlots())
     parts.setdefault("open_ranges", OpenRanges(log, lambda _: None, Clock(), coalesce_ms=50))
     return DaemonParts(**{each.name: None for each in fields(DaemonParts)} | {"admission": admission} | parts)

@@ -14,6 +14,7 @@ PATHS = (
     "/", "/health", "/ready", "/metrics", "/api/stats", "/api/history", "/api/state", "/api/coverage", "/api/timeline",
     "/api/insight", "/api/incidents", "/api/reachability", "/api/copies", "/api/shards",
     "/api/storage", "/api/storage/fsyncs", "/api/storage/heat", "/api/openapi.json", "/api/asyncapi.json",
+    "/api/operator", "/api/silences", "/api/silences/1", "/api/incidents/x.1/acknowledgement", "/api/nodes/1",
     "/ws/events", "/nowhere", "/../etc/passwd", "*", "",
 )  # fmt: skip
 METHODS = ("GET", "GET", "GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "TRACE", "CONNECT", "NONSENSE", "get")

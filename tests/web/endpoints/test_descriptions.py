@@ -33,7 +33,8 @@ class HttpTests(SynchronousTestCase):
         self.assertEqual(status, 200)
         self.described = Described(json.loads(body))
         self.incident_id = "none"
-        self.paths = self.described.document["paths"]
+        # ``test_schemathesis`` and ``tests/system/test_on_call.py`` check the actions against the document.
+        self.paths = {path: each for path, each in self.described.document["paths"].items() if "get" in each}
 
     def ask(self, target: str, daemon: Daemon | None = None, method: str = "GET", **headers: str) -> Any:
         """Return status, media type and body."""
@@ -141,7 +142,7 @@ class HttpTests(SynchronousTestCase):
         """The answer 404 lists them."""
         _, _, body = self.ask("/nowhere")
         listed = json.loads(body)["error"]["message"].partition(": see ")[2].split(", ")
-        self.assertEqual(sorted(listed), sorted([*self.paths, "/ws/events"]))
+        self.assertEqual(sorted(listed), sorted([*self.described.document["paths"], "/ws/events"]))
 
 
 class WebSocketTests(SynchronousTestCase):

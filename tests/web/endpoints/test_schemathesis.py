@@ -9,7 +9,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.kinds import published
 from tests.support.processes.daemon import Daemon
+from tests.support.tokens import token_named
 
+TOKEN = token_named("ana")
 SEED = 9
 EXAMPLES = 15
 """For each endpoint and phase. The whole test takes about ten seconds."""
@@ -37,6 +39,15 @@ checks.positive_data_acceptance.expected-statuses = ["200", "410", "503"]
 [[operations]]
 include-path = "/api/incidents/{id}/file"
 checks.positive_data_acceptance.expected-statuses = ["200", "404", "410", "503"]
+
+# Nor which characters a text may have, which times are near, and which nodes, silences and incidents there are.
+[[operations]]
+include-method = ["POST", "DELETE"]
+checks.positive_data_acceptance.expected-statuses = ["2xx", "400", "404", "409"]
+
+[[operations]]
+include-path = "/api/silences/{id}"
+warnings = false
 """
 
 
@@ -45,7 +56,8 @@ class SchemathesisTests(SynchronousTestCase):
         place = Path(self.mktemp())
         place.mkdir()
         (place / "schemathesis.toml").write_text(SETTINGS)
-        daemon = Daemon("--coalesce-ms", "10")
+        (place / "operators").write_text(f"{TOKEN} Ana")
+        daemon = Daemon("--coalesce-ms", "10", "--operator-token-file", str(place.absolute() / "operators"))
         self.addCleanup(daemon.kill)
         node = published(daemon)
         self.addCleanup(node.close)
@@ -54,7 +66,7 @@ class SchemathesisTests(SynchronousTestCase):
         asked = subprocess.run(
             [
                 sys.executable, "-c", SCHEMATHESIS, "run", str(document.absolute()),
-                "--url", f"http://127.0.0.1:{daemon.http_port}",
+                "--url", f"http://127.0.0.1:{daemon.http_port}", "--header", f"Authorization: Bearer {TOKEN}",
                 "--checks", ",".join(CHECKS), "--phases", "coverage,fuzzing",
                 "--max-examples", str(EXAMPLES), "--seed", str(SEED), "--generation-deterministic", "--no-color",
                 "--suppress-health-check", "too_slow",

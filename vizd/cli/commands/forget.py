@@ -4,8 +4,9 @@ from pathlib import Path
 
 import click
 
+from vizd.cli.acting import check_texts, exit_on_errors, uses_http
 from vizd.cli.grpc_options import (
-    grpc_target,
+    OperatorAccess,
     operator_access,
     with_client_certificate,
     with_grpc_target,
@@ -13,8 +14,9 @@ from vizd.cli.grpc_options import (
 )
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
-from vizd.cli.running import exit_with_error
-from vizd.client.errors import DaemonError
+from vizd.cli.running import run_to_end
+from vizd.client.actions import ActionClient, ForgottenNode
+from vizd.util.printable import escape_unprintable
 
 __all__ = ["forget"]
 
@@ -37,15 +39,27 @@ def forget(
 
     It is a member again as soon as it connects.
     """
+    check_texts("NODE", node)
+    if not node:
+        raise click.UsageError("NODE is empty: give its number, name or label")
+    if uses_http(options):
+        forgotten = run_to_end(_forget_by_http(options, node))
+    else:
+        with exit_on_errors():
+            forgotten = _forget_by_grpc(operator_access(options, target, publish_token_file, tls_cert, tls_key), node)
+    if options.is_json:
+        Output(is_json=True).print_json(forgotten)
+    else:
+        click.echo(escape_unprintable(f"{forgotten['label']} (number {forgotten['node']}) is forgotten"))
+
+
+async def _forget_by_http(options: CommonOptions, node: str) -> ForgottenNode:
+    async with options.api() as api:
+        return await ActionClient(api).forget(node)
+
+
+def _forget_by_grpc(access: OperatorAccess, node: str) -> ForgottenNode:
     from vizd.client.operator_requests import request_forget  # Imported here because it loads gRPC, which is slow.
 
-    try:
-        token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
-        forgotten = request_forget(grpc_target(options, target), node, token, credentials)
-    except (DaemonError, ValueError) as error:
-        exit_with_error(str(error))
-    output = Output(options.is_json)
-    if output.is_json:
-        output.print_json({"node": forgotten.node, "name": forgotten.node_name or None, "label": forgotten.label})
-    else:
-        click.echo(f"{forgotten.label} (number {forgotten.node}) is forgotten")
+    forgotten = request_forget(access.target, node, access.token, access.credentials)
+    return {"node": forgotten.node, "name": forgotten.node_name or None, "label": forgotten.label}

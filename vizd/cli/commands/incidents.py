@@ -8,8 +8,9 @@ from typing import Any, cast
 import click
 import msgspec
 
+from vizd.cli.action_text import silence_text
 from vizd.cli.followed_problems import FollowedProblems, Problem
-from vizd.cli.incident_text import detail_lines, new_detail_lines, silence_text, title_line
+from vizd.cli.incident_text import detail_lines, new_detail_lines, title_line
 from vizd.cli.lookup import daemon_now_ms, resolve_at, resolve_span, with_log_length
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output

@@ -10,8 +10,9 @@ from typing import Any
 import click
 
 from vizd.cli.grpc_options import (
+    grpc_credentials,
     grpc_target,
-    operator_access,
+    grpc_token,
     with_client_certificate,
     with_force,
     with_grpc_target,
@@ -93,7 +94,8 @@ def simulate(
     _check_scenario(simulation)
     _check_target(target)
     try:
-        token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
+        credentials = grpc_credentials(options, tls_cert, tls_key)
+        token = grpc_token(options, publish_token_file)
         # Each stream reads the token file again. An invalid file is reported now, and not waited for.
         if callable(token):
             token()

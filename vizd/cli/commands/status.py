@@ -7,7 +7,7 @@ from typing import Any
 import click
 import msgspec
 
-from vizd.cli.incident_text import silence_text
+from vizd.cli.action_text import acknowledgement_texts, silence_text
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -16,7 +16,6 @@ from vizd.cli.top.model import Model
 from vizd.cli.top.verdict import Verdict, verdict_of
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.incidents import Silence
 from vizd.client.messages import Summary
 from vizd.util.printable import escape_unprintable
 
@@ -53,7 +52,7 @@ async def _report_status(options: CommonOptions) -> ExitStatus:
     verdict, model = await _read_status(options)
     exit_status = _BY_SEVERITY.get(verdict.severity, ExitStatus.UNKNOWN)
     output = Output(options.is_json)
-    _print_status(output, exit_status, verdict, model.silences)
+    _print_status(output, exit_status, verdict, model)
     if model.has_no_nodes:
         output.print_next_steps(options.url)
     return exit_status
@@ -85,6 +84,7 @@ async def _read_model(api: Api) -> Model:
     if summary.severity == "info":
         summary = msgspec.structs.replace(summary, severity=None)
     model.summary = summary
+    model.incidents = {incident["id"]: incident for incident in answer["incidents"]}
     return model
 
 
@@ -103,12 +103,22 @@ async def _read_verdict(api: Api, model: Model) -> Verdict:
     return Verdict("unknown", f"The daemon is {health['status']}: {reasons}")
 
 
-def _print_status(output: Output, exit_status: ExitStatus, verdict: Verdict, silences: list[Silence]) -> None:
+def _print_status(output: Output, exit_status: ExitStatus, verdict: Verdict, model: Model) -> None:
+    incidents = model.incidents.values()
     if output.is_json:
         fields: dict[str, Any] = {"status": exit_status.value, "severity": verdict.severity, "verdict": verdict.text}
-        if silences:
-            fields["silences"] = silences
+        acknowledgements = [
+            {"incident": incident["id"], **acknowledgement}
+            for incident in incidents
+            if (acknowledgement := incident.get("acknowledgement"))
+        ]
+        if acknowledgements:
+            fields["acknowledgements"] = acknowledgements
+        if model.silences:
+            fields["silences"] = model.silences
         output.print_json(fields)
     else:
-        line = join_sentences(verdict.text, *map(silence_text, silences))
-        click.echo(f"{exit_status.name}: {escape_unprintable(line)}")
+        line = join_sentences(verdict.text, *acknowledgement_texts(incidents), *map(silence_text, model.silences))
+        # Nagios reads what follows a | as performance data.
+        text = escape_unprintable(line).replace("|", r"\x7c")
+        click.echo(f"{exit_status.name}: {text}")

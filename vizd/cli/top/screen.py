@@ -110,6 +110,7 @@ def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> Scre
     # A long verdict is cut at a third of the screen, to leave room for the sections below it.
     lines = sections.verdict_lines(model, width, max_lines=max(1, height // 3))
     lines.append(sections.connection_line(model, now_ms, view.url, view.is_paused))
+    lines += sections.acknowledgement_lines(model, width)
     lines += sections.silence_lines(model, width)
     lines += sections.next_step_lines(model, width, view.url)
     body = _body(model, now_ms, width, view, room=content_height - len(lines), has_table=is_large(width, height))

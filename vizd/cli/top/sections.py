@@ -8,8 +8,9 @@ from collections.abc import Sequence
 
 from rich.text import Text
 
+from vizd.cli.action_text import acknowledgement_texts, silence_text
 from vizd.cli.event_text import TYPE_LABELS
-from vizd.cli.incident_text import impact_texts, silence_text
+from vizd.cli.incident_text import impact_texts
 from vizd.cli.table_text import next_steps, watched_note
 from vizd.cli.times import DATE, TIME_OF_DAY
 from vizd.cli.top.lines import INDENT, STYLES, list_item, more_line, paragraph, symbol, titled, with_dots
@@ -21,6 +22,7 @@ from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import DAY_MS, two_units_text
 
 __all__ = [
+    "acknowledgement_lines",
     "advice_lines",
     "connection_line",
     "finding_lines",
@@ -40,8 +42,8 @@ _ASCII_BARS = "_.-=+*%#"
 _RATE_LABEL_WIDTH = 16
 """The width that is reserved before a sparkline, for the event type and its rate."""
 
-_MAX_SILENCES = 2
-"""More silences would take lines from the problems of the cluster."""
+_MAX_NOTES = 2
+"""More silences, or more acknowledgements, would take lines from the problems of the cluster."""
 _MAX_FINDINGS = 100
 """More findings would fit on no screen, and would make a printed screen very long."""
 _MAX_FINDINGS_BESIDE_INCIDENT = 5
@@ -85,11 +87,20 @@ def connection_line(model: Model, now_ms: int, url: str, is_paused: bool) -> Tex
 
 def silence_lines(model: Model, width: int) -> list[Text]:
     """Return the silences that are in force."""
+    return _note_lines(list(map(silence_text, model.silences)), "silences", width)
+
+
+def acknowledgement_lines(model: Model, width: int) -> list[Text]:
+    """Return who works on the open incidents."""
+    return _note_lines(acknowledgement_texts(model.incidents.values()), "acknowledgements", width)
+
+
+def _note_lines(sentences: Sequence[str], noun: str, width: int) -> list[Text]:
     lines = []
-    for silence in model.silences[:_MAX_SILENCES]:
-        lines += paragraph(silence_text(silence), width, INDENT, "cyan")
-    if len(model.silences) > _MAX_SILENCES:
-        lines.append(Text("   more silences: vizctl status", "dim"))
+    for sentence in sentences[:_MAX_NOTES]:
+        lines += paragraph(sentence, width, INDENT, "cyan")
+    if len(sentences) > _MAX_NOTES:
+        lines.append(Text(f"   more {noun}: vizctl status", "dim"))
     return lines
 
 

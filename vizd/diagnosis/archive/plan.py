@@ -23,7 +23,7 @@ before the end.
 _END_GROWS_MS = 90_000
 """The file of the end grows for less than this time. If possible, it starts at a window that the log keeps as long."""
 _MIN_INTERVAL_MS = 10_000
-"""The time between two saves of an open incident that is young, or whose outages have changed."""
+"""The time between two saves of an open incident that is young, or whose outages or actions have changed."""
 _MAX_INTERVAL_MS = 120_000
 """The longest time between two saves. Within these two limits, an incident is saved whenever its age has tripled."""
 _PAUSE_FACTOR = 4
@@ -78,7 +78,8 @@ def is_due(incident: Incident, entry: Entry, log: LogExtent, last_work: FileSpan
 
 def _interval_ms(incident: Incident, entry: Entry, log: LogExtent) -> int:
     """Return the time from the last save of an incident to the next one."""
-    if incident.impact.outages != entry.incident.impact.outages:
+    saved = entry.incident
+    if incident.impact.outages != saved.impact.outages or incident.actions != saved.actions:
         interval_ms = _MIN_INTERVAL_MS
     else:
         age_ms = entry.saved_ms - incident.from_ms

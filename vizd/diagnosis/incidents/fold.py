@@ -19,8 +19,9 @@ from vizd.diagnosis.incidents.condense import condense
 from vizd.diagnosis.incidents.history.answers import Answers, LiveAnswers, RewoundAnswers, ranked
 from vizd.diagnosis.incidents.history.store import IncidentStore
 from vizd.diagnosis.incidents.history.version_writer import Listener, VersionWriter
-from vizd.diagnosis.incidents.incident import Incident, Summary
+from vizd.diagnosis.incidents.incident import Acknowledgement, Incident, Summary
 from vizd.diagnosis.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
+from vizd.diagnosis.incidents.response.tracker import ResponseTracker
 from vizd.diagnosis.incidents.text.affected import has_new_risks
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
 from vizd.diagnosis.incidents.text.topics import HeldTopics
@@ -35,6 +36,7 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.reports import Reachability
 from vizd.eventlog.window import Window
 from vizd.state.packed_history import ALL_TIME, TimeRange
+from vizd.state.silences import Silences
 
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 
@@ -47,18 +49,21 @@ _MAX_WAIT_MS = 975
 
 
 class Incidents:
-    """The incidents and the summary of one log. ``insight`` must fold each window first.
+    """The incidents and the summary of one log. ``insight`` and ``silences`` must fold each window first.
 
     :ivar update_count: the number of updates since this object was created.
     """
 
-    def __init__(self, cluster: Cluster, insight: Insight, closes_after_ms: int = CLOSES_AFTER_MS) -> None:
+    def __init__(
+        self, cluster: Cluster, insight: Insight, silences: Silences, closes_after_ms: int = CLOSES_AFTER_MS
+    ) -> None:
         """
         :param closes_after_ms: an incident ends when its problems have been over for this time. If one returns
             earlier, the incident continues.
         """
         self.update_count = 0
         self._insight = insight
+        self._silences = silences
         self._cluster = cluster
         self._time = cluster.time
 
@@ -74,6 +79,7 @@ class Incidents:
         self._descriptions = Descriptions(cluster, insight, self._absences, self._groups, self._store, self._observer)
         self._writer = VersionWriter(cluster, self._store, self._descriptions, self._observer)
         self._answers: Answers = LiveAnswers(cluster, self._store, self._descriptions)
+        self._responses = ResponseTracker(cluster, silences, self._groups, self._store, self._descriptions)
 
     # Folding.
 
@@ -91,6 +97,8 @@ class Incidents:
         has_changed = bool(changes or cluster.statuses.of_window or cluster.members.have_changed)
         # The empty window after a change usually starts in the same second. The one after it comes a second later.
         needs_update = time.is_new_second or self._has_overdue_change()
+        # An operator who has got the answer to an action must find it in the incident.
+        needs_update = needs_update or bool(window.requests) or self._silences.have_changed
         # Most windows end here, after a few microseconds.
         if not (has_changed or needs_update):
             return
@@ -102,6 +110,8 @@ class Incidents:
             self._refresh_records()
         elif has_new_risks(cluster) or self._have_refusals_changed():
             self._descriptions.note_change(self._groups.records.values())
+        if window.requests:
+            self._responses.process_requests(window.requests)
         if cluster.has_forgotten_simulation:
             self._forget_simulation()
         elif needs_update or self._is_update_due():
@@ -166,6 +176,7 @@ class Incidents:
         for record in self._groups.records.values():
             if condense(record, now_ms) or drop_disproved_risks(record, self._cluster.shards.evidence):
                 self._descriptions.note_change([record])
+        self._responses.follow(self._groups.records.values())
         self._writer.write_changes(self._groups.records.values())
         self.update_count += 1
 
@@ -327,6 +338,15 @@ class Incidents:
             return self._store.newest.get(incident_id)
         incident = self._descriptions.incident(record).as_of(self._time.now_ms)
         return replace(incident, observation=self._observer.observation(incident))
+
+    def open_id_of(self, incident_id: str) -> str | None:
+        """Return the id of an open incident, or of the open one that it has joined; ``None`` if there is none."""
+        record = self._responses.open_record(incident_id)
+        return None if record is None else record.id
+
+    def result_of(self, request_id: str) -> Acknowledgement | None:
+        """Return the acknowledgement that a request of the newest window has made or withdrawn; or ``None``."""
+        return self._responses.results.get(request_id)
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""

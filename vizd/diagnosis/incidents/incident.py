@@ -16,6 +16,8 @@ from vizd.messages.fields import sent_fields
 __all__ = [
     "AGE",
     "SIMULATION_FORGOTTEN",
+    "Acknowledgement",
+    "Action",
     "Advice",
     "Change",
     "CriticalProblem",
@@ -67,6 +69,30 @@ class Advice:
 
     text: str
     command: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Acknowledgement:
+    """An operator works on the incident."""
+
+    by: str | None
+    at_ms: int
+    until_ms: int
+    note: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Action:
+    """One thing that an operator has done, or the lapse of an acknowledgement.
+
+    :ivar silence_id: that of the silence that it is about; else empty.
+    """
+
+    at_ms: int
+    kind: str
+    by: str | None
+    text: str
+    silence_id: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -268,6 +294,8 @@ class Incident:
     advice: tuple[Advice, ...] = ()
     archived: bool = False
     node_labels: tuple[str, ...] = ()
+    acknowledgement: Acknowledgement | None = None
+    actions: tuple[Action, ...] = ()
 
     def overlaps(self, from_ms: int | None, to_ms: int | None) -> bool:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""

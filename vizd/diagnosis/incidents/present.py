@@ -47,8 +47,19 @@ class Present:
         """The silences that hold now."""
         if self.stale is None:
             return self._silences.current
-        # Without new windows, the fold does not notice that a silence ends.
-        return tuple(silence for silence in self._silences.current if silence.until_ms > self.stale_until_ms)
+        # Without new windows, the fold does not notice that a silence starts or ends.
+        return self._silences.holding_at(self._now_ms)
+
+    @property
+    def pending_silences(self) -> list[Silence]:
+        """The silences that hold now or are planned, in the order of their starts."""
+        pending = [silence for silence in self._silences.pending if silence.until_ms > self._now_ms]
+        return sorted(pending, key=lambda silence: silence.from_ms)
+
+    @property
+    def _now_ms(self) -> int:
+        """The time of the log, or of the last check if the daemon is stale."""
+        return max(self._cluster.time.now_ms, self.stale_until_ms)
 
     @property
     def token_warning(self) -> str | None:
@@ -73,15 +84,17 @@ class Present:
             summary = _not_known(newest, self.stale)
         # Not ``asdict``, which would also copy the values.
         values = {summary_field.name: getattr(summary, summary_field.name) for summary_field in fields(Summary)}
-        silences = [self._describe(silence) for silence in self.silences]
+        silences = [self.describe_silence(silence) for silence in self.silences]
         return PresentSummary(**values, stale=self.stale, silences=silences)
 
-    def _describe(self, silence: Silence) -> messages.Silence:
-        """Return a silence as the summary shows it, with its nodes in words."""
+    def describe_silence(self, silence: Silence) -> messages.Silence:
+        """Return a silence as clients receive it, with its nodes in words."""
         about = ""
         if silence.nodes:
             about = self._cluster.members.labels.text(silence.nodes)
         return {
+            "id": silence.id,
+            "by": silence.by,
             "nodes": list(silence.nodes),
             "about": about,
             "from_ms": silence.from_ms,

@@ -23,7 +23,8 @@ from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disk_probes import PROBE_KINDS
 from vizd.diagnosis.verdicts.storage.span import Engine, Span
 from vizd.diagnosis.verdicts.storage.spans import SPAN_KINDS, Spans, stall_indexes
-from vizd.eventlog.marks import UNAUTHENTICATED, PublisherMark, requests_simulation_end
+from vizd.eventlog.disguised_marks import refused_tokens_of
+from vizd.eventlog.marks import PublisherMark, requests_simulation_end
 from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import kind_table
@@ -119,8 +120,8 @@ class Cluster:
         for mark_index, mark, event_indexes in group_by_mark(window, needed_indexes):
             if mark is not None and mark.is_of_node:
                 self._process_mark(mark_index, mark)
-            elif mark is not None and mark.end == UNAUTHENTICATED:
-                self.token_refusals.add(mark.invalid, self.time.now_ms)
+            elif mark is not None and (refused := refused_tokens_of(mark)):
+                self.token_refusals.add(refused.streams, self.time.now_ms)
             is_replaced = mark_index in self.replaced_marks
             for index in event_indexes:
                 event = read_event(window, index, mark, is_replaced=is_replaced)

@@ -1,7 +1,7 @@
 """Converts blocks to rows of the database and back. The columns are what different readers need:
 
     head      the header, by which a reader skips the block or finds a time in it; all are read at the start
-    rest      the table of the events' facets, which filters test, and the marks of the publishers
+    rest      the table of the events' facets, which filters test; the marks; and the requests of operators
     rare      the rare events, if there are any; read instead of ``whole`` for readers that want no others
     whole     all events
 
@@ -46,7 +46,7 @@ EventsColumn = Literal["whole", "rare"]
 
 _CRC_BYTES = 4
 _ARRAY_OF_TWO = b"\x92"
-"""The first byte of a ``_Rest`` in MessagePack."""
+"""The first byte of a ``_Rest`` without requests, in MessagePack."""
 _ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
 """The start of all compressed data."""
 _HEADER_BYTES = 1_000
@@ -135,10 +135,11 @@ class _Header(msgspec.Struct, Generic[T], array_like=True):
 
 
 class _Rest(msgspec.Struct, array_like=True):
-    """The column ``rest``: a list of ``FacetRow``, and the compressed marks."""
+    """The column ``rest``: a list of ``FacetRow``, the compressed marks, and ``Block.requests`` if there are any."""
 
     facets: msgspec.Raw
     packed_marks: bytes
+    requests: dict[int, list[bytes]] = {}
 
 
 class _Events(msgspec.Struct, array_like=True):
@@ -200,7 +201,9 @@ def encode_row(block: Block) -> Row:
     """Return ``block`` as a row."""
     seq = block.before.seq + 1
     facets = msgspec.Raw(_encode([facet.to_row() for facet in block.table.facets]))
-    rest = add_checksum(compress(_encode(_Rest(facets, block.packed_marks))), seq, "rest")
+    # Without the third item of a ``_Rest``, ``_unpack_rest`` is faster.
+    stored_rest = (facets, block.packed_marks, block.requests) if block.requests else (facets, block.packed_marks)
+    rest = add_checksum(compress(_encode(stored_rest)), seq, "rest")
     whole = add_checksum(_encode_events(block.events), seq, "whole")
     size_bytes = len(rest) + len(whole) + _HEADER_BYTES + _WINDOW_BYTES * len(block)
     rare = None
@@ -321,7 +324,9 @@ def decode_block(header: BlockHeader, rest: bytes | None, events: bytes | None, 
         sizes=array("I", stored_events.sizes),
         counts=array("I", stored_events.counts),
     )
-    block = Block(header, table, events=packed, rare=None, packed_marks=stored_rest.packed_marks)
+    block = Block(
+        header, table, packed, rare=None, packed_marks=stored_rest.packed_marks, requests=stored_rest.requests
+    )
     if not table.has_unknown_kinds:
         return block
     try:
@@ -358,6 +363,7 @@ def _plain_windows(block: Block, facets: Sequence[Facet | None]) -> Iterator[Win
             facets=[facets[facet_index] for facet_index in unpacked.facet_indexes(index)],
             fragments=split_events(unpacked.events_text(index)),
             marks=marks,
+            requests=block.requests_of(index),
         )
         before = block.position(index - 1)
         yield Window(before.seq + 1, start_ms, block.origins[index], draft, before.total_events)

@@ -2,7 +2,8 @@
 
     1 seq events-before end-before start end origin number    assigned by Redis; 1 is the version of the format
     wal compaction lsm raft ...                               the number of events of each type of the catalogue
-    marks, facets, facet of each event, events, silences      MessagePack
+    marks, facets, facet of each event, events, silences,     MessagePack
+    requests
 
 ``events-before`` and ``end-before`` describe the position before the window; the latter is ``-`` for the first window.
 ``number`` counts the windows that the daemon ``origin`` has appended. Marks say what happened to the streams of the
@@ -19,6 +20,7 @@ from twisted.logger import Logger
 
 from vizd.eventlog.block import FacetTable
 from vizd.eventlog.marks import PublisherMark, SilenceRequest
+from vizd.eventlog.requests import decode_requests, encode_requests
 from vizd.eventlog.window import Position, Window, WindowDraft, count_by_type
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import FacetRow, Facets
@@ -37,8 +39,9 @@ class _Packed(msgspec.Struct, array_like=True):
 
     :ivar facet_indexes: for each event, the index of its facet in ``facets``.
     :ivar text: the JSON of all events, separated by commas.
-    :ivar silences: the requests of operators. They are not among the marks, where the first versions would report them
-        as refused processes. These versions ignore an additional field.
+    :ivar silences: the content of the marks about silences. They are not among the marks, where the first versions
+        would report them as refused processes. All versions ignore an additional field.
+    :ivar requests: the encoded requests of operators.
     """
 
     marks: list[PublisherMark]
@@ -46,6 +49,7 @@ class _Packed(msgspec.Struct, array_like=True):
     facet_indexes: list[int]
     text: bytes
     silences: list[SilenceRequest] = []
+    requests: list[bytes] = []
 
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -111,6 +115,7 @@ def pack_draft(draft: WindowDraft) -> bytes:
         facet_indexes=facet_indexes,
         text=b",".join(draft.fragments),
         silences=[mark.silence for mark in draft.marks if mark.silence is not None],
+        requests=encode_requests(draft.requests),
     )
     counts = count_by_type(Counter(draft.facets).items())
     counts_line = " ".join(map(str, counts)) + "\n"
@@ -146,4 +151,7 @@ class EntryDecoder:
         facets = [table[index] for index in content.facet_indexes]
         fragments = split_events(content.text)
         marks = content.marks + [request.to_mark() for request in content.silences]
-        return WindowDraft.from_stored(stored.start_ms, length_ms=0, facets=facets, fragments=fragments, marks=marks)
+        requests = decode_requests(content.requests)
+        return WindowDraft.from_stored(
+            stored.start_ms, length_ms=0, facets=facets, fragments=fragments, marks=marks, requests=requests
+        )

@@ -14,7 +14,7 @@ both, and asks Redis for new claims.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from twisted.internet.defer import Deferred
@@ -60,7 +60,7 @@ def without_nodes(draft: WindowDraft, nodes: Collection[int]) -> WindowDraft:
     # Events after the last mark belong to no stream.
     facets += draft.facets[start:]
     fragments += draft.fragments[start:]
-    return WindowDraft(draft.opened_ms, draft.length_ms, facets, fragments, marks)
+    return replace(draft, facets=facets, fragments=fragments, marks=marks)
 
 
 @dataclass(frozen=True, slots=True)

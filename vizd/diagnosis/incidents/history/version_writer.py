@@ -96,8 +96,8 @@ class VersionWriter:
         if before is None:
             return
         now_ms = self._cluster.time.now_ms
-        last = replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), advice=(), part_of=merge.whole_id)
-        self._add_version(last, now_ms)
+        last = replace(before.as_of(now_ms), open=False, to_ms=now_ms, part_of=merge.whole_id)
+        self._add_version(replace(last, effects=(), advice=(), acknowledgement=None), now_ms)
 
     def _add_version(self, incident: Incident, at_ms: int) -> None:
         """Store a version that has held since ``at_ms``, and call the listeners; unless it is the same as the last."""

@@ -93,6 +93,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         "effects": len(parts.effects) - _MAX_EFFECTS,
         "nodes": len(nodes) - MAX_NUMBERS,
         "shards": len(shards) - MAX_NUMBERS,
+        "actions": record.response.dropped_actions,
     }
     node_labels = labels.in_order(nodes[:MAX_NUMBERS]) if len(nodes) > MAX_LISTED else []
     headline = replace(parts.headline, sentences=_further_sentences(parts, labels))
@@ -124,6 +125,8 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         headline=headline,
         advice=parts.advice,
         node_labels=tuple(node_labels),
+        acknowledgement=record.response.acknowledgement_at(severity) if is_open else None,
+        actions=record.response.actions,
     )
 
 

@@ -1,14 +1,15 @@
 """The report of an incident, for a ticket or a post-mortem. It is Markdown, with the tables of GitHub.
 
 A report depends only on the incident and the name of the cluster, so it does not change after the incident has ended.
-Nodes choose their names and versions. A word that could be markup, a link or a mention is therefore written as code.
+Nodes choose their names and versions, and operators their notes. A word that could be markup, a link or a mention is
+therefore written as code.
 """
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
-from vizd.diagnosis.incidents.incident import Advice, Incident, NodeVersion, Observation, Unseen
+from vizd.diagnosis.incidents.incident import Action, Advice, Incident, NodeVersion, Observation, Unseen
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.verdicts.phrases import exact_duration_text, joined
 
@@ -83,6 +84,7 @@ def _sections(incident: Incident) -> dict[str, str]:
     return {
         "Impact": _list(_impact_items(incident)),
         "Steps": _steps_section(incident),
+        "Actions": _actions_section(incident),
         "What changed": changes or "No measurement changed much.",
         "What to do": _list(map(_advice_item, incident.advice)),
         "Versions": versions or _NOT_RECORDED,
@@ -124,6 +126,20 @@ def _steps_section(incident: Incident) -> str:
     if omitted_count:
         section += f"\n\nSteps left out: {omitted_count:,}."
     return section
+
+
+def _actions_section(incident: Incident) -> str:
+    if not incident.actions:
+        return ""
+    section = _table(("time (UTC)", "action"), map(_action_row, incident.actions))
+    omitted_count = incident.omitted.get("actions")
+    if omitted_count:
+        section += f"\n\nActions left out: {omitted_count:,}."
+    return section
+
+
+def _action_row(action: Action) -> list[str]:
+    return [_time(action.at_ms), _text(action.text)]
 
 
 def _advice_item(advice: Advice) -> str:

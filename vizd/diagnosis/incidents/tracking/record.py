@@ -13,6 +13,7 @@ import msgspec
 from vizd.diagnosis.findings.case import OVER
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Step
+from vizd.diagnosis.incidents.response.record import Response
 from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, earliest, join_spans
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, courses_of, worst
@@ -64,6 +65,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar quiet_ms: since when no problem keeps it open, see ``has_worst_problem``; ``None`` while one does.
     :ivar broken_links: those of the nodes that are partitioned now.
     :ivar steadiest_links: of the earlier values of ``broken_links``, the one that lasted longest.
+    :ivar response: what operators have done about it.
 
     What this has meant for writes. ``impact`` keeps the times up to date:
 
@@ -125,6 +127,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     dropped_losses: dict[str, bool] = {}
     stopped_spans: tuple[tuple[int, int], ...] = ()
     risk_spans: tuple[tuple[int, int], ...] = ()
+    response: Response = msgspec.field(default_factory=Response)
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -265,6 +268,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.most_stops = max(self.most_stops, other.most_stops)
         self.has_failed_writes |= other.has_failed_writes
         self._keep_if_steadiest(other.steadiest_links)
+        self.response.include(other.response)
         # Its next version is not delayed, because the other one ends now.
         self.shown_ms = 0
 

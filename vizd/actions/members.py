@@ -1,10 +1,10 @@
-"""What the gRPC calls know about a member of the cluster, and the search for the one that an operator names."""
+"""What actions and watchers know about a member of the cluster, and the search for the one that an operator names."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from vizd.actions.errors import ActionError, Reason
 from vizd.eventlog.marks import PublisherId
-from vizd.ingest.errors import CallError
 
 __all__ = ["ClusterMember", "find_member"]
 
@@ -36,6 +36,10 @@ class ClusterMember:
         """Its number, name and label."""
         return str(self.publisher.node), self.publisher.name, self.label
 
+    def is_same_node(self, other: "ClusterMember") -> bool:
+        """Return whether both have the same number and name, whichever processes they are."""
+        return (self.publisher.node, self.publisher.name) == (other.publisher.node, other.publisher.name)
+
     def __str__(self) -> str:
         return f"{self.label} (number {self.publisher.node})"
 
@@ -45,10 +49,10 @@ def find_member(members: Sequence[ClusterMember], text: str) -> ClusterMember:
 
     If there is none, a label also matches as sentences write it: ``Node 2``, or ``2`` as in "nodes 2 and 3".
 
-    :raises CallError: ``text`` is empty, or matches no member or several.
+    :raises ActionError: ``text`` is empty, or matches no member or several.
     """
     if not text:
-        raise CallError("INVALID_ARGUMENT", "the node is empty: give its number, name or label")
+        raise ActionError(Reason.INVALID, "the node is empty: give its number, name or label")
     matches = [member for member in members if text in member.names]
     if not matches:
         spellings = (text.lower(), f"node {text}")
@@ -56,10 +60,10 @@ def find_member(members: Sequence[ClusterMember], text: str) -> ClusterMember:
 
     quoted = repr(text[:_MAX_QUOTED_CHARACTERS])
     if not matches:
-        raise CallError("NOT_FOUND", f"{quoted} is not a member of the cluster; {_members_hint(members)}")
+        raise ActionError(Reason.NOT_FOUND, f"{quoted} is not a member of the cluster; {_members_hint(members)}")
     if len(matches) > 1:
         listed = _list_members(matches)
-        raise CallError("INVALID_ARGUMENT", f"{quoted} matches {listed}: give a number or label of only one")
+        raise ActionError(Reason.INVALID, f"{quoted} matches {listed}: give a number or label of only one")
     return matches[0]
 
 

@@ -1,0 +1,69 @@
+"""What is stored about the actions of operators in an open incident."""
+
+import msgspec
+
+from vizd.diagnosis.incidents.incident import Acknowledgement, Action
+from vizd.diagnosis.incidents.response.extent import Extent
+
+__all__ = ["Response"]
+
+_MAX_ACTIONS = 50
+"""Keeps each version of an incident small, even if a script renews a silence every minute."""
+
+
+class Response(msgspec.Struct):
+    """Keyframes store the names of the fields.
+
+    :ivar actions: in the order of time.
+    :ivar dropped_actions: the number of those that were dropped for the limit.
+    :ivar dropped_until_ms: the time of the newest dropped action about a silence.
+    :ivar has_gained_alarm: since the last update, it was merged with a critical incident that nobody had acknowledged.
+    """
+
+    acknowledgement: Acknowledgement | None = None
+    extent: Extent = msgspec.field(default_factory=Extent)
+    actions: tuple[Action, ...] = ()
+    dropped_actions: int = 0
+    dropped_until_ms: int = 0
+    has_gained_alarm: bool = False
+
+    def acknowledgement_at(self, severity: str) -> Acknowledgement | None:
+        """Return the acknowledgement, unless the next update will end it for this severity."""
+        return None if self.extent.is_less_severe_than(severity) else self.acknowledgement
+
+    def lacks_action(self, kind: str, silence_id: str, at_ms: int) -> bool:
+        """Return whether an action about a silence is neither listed, nor was dropped."""
+        is_listed = any(each.silence_id == silence_id and each.kind == kind for each in self.actions)
+        return not is_listed and at_ms > self.dropped_until_ms
+
+    def add_action(self, action: Action) -> None:
+        """Add an action, and drop one if there are too many."""
+        actions = sorted([*self.actions, action], key=lambda each: each.at_ms)
+        if len(actions) > _MAX_ACTIONS:
+            # Scripts make silences, and these must not displace what people have done.
+            dropped = next((each for each in actions if each.silence_id), actions[0])
+            actions.remove(dropped)
+            self.dropped_actions += 1
+            if dropped.silence_id:
+                self.dropped_until_ms = dropped.at_ms
+        self.actions = tuple(actions)
+
+    def include(self, other: "Response") -> None:
+        """Take over an incident that has become a part of this one. The later acknowledgement goes on."""
+        acknowledged = [each for each in (self, other) if each.acknowledgement]
+        # Its reminders must not stop because somebody has acknowledged something else.
+        has_alarm = any(each.extent.is_alarming and not each.acknowledgement for each in (self, other))
+        self.has_gained_alarm |= other.has_gained_alarm or (has_alarm and bool(acknowledged))
+        if len(acknowledged) == 1:
+            # What only the other incident has is news for that operator.
+            self.extent = acknowledged[0].extent
+        else:
+            self.extent.include(other.extent)
+        acknowledgements = filter(None, (self.acknowledgement, other.acknowledgement))
+        self.acknowledgement = max(acknowledgements, key=lambda each: each.at_ms, default=None)
+        self.dropped_actions += other.dropped_actions
+        for action in other.actions:
+            # A silence can touch both.
+            if not action.silence_id or self.lacks_action(action.kind, action.silence_id, action.at_ms):
+                self.add_action(action)
+        self.dropped_until_ms = max(self.dropped_until_ms, other.dropped_until_ms)

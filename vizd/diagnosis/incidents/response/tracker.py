@@ -1,0 +1,165 @@
+"""Applies the requests of operators to the open incidents, and adds the silences that touch these to their stories."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from vizd.diagnosis.incidents.history.store import IncidentStore
+from vizd.diagnosis.incidents.incident import Acknowledgement, Action
+from vizd.diagnosis.incidents.text.descriptions import Descriptions
+from vizd.diagnosis.incidents.tracking.grouping import Groups
+from vizd.diagnosis.incidents.tracking.record import Record
+from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.eventlog.requests import Acknowledge, ForgetNode, OperatorRequest, WithdrawAcknowledgement
+from vizd.state.silences import Silence, Silences
+
+__all__ = ["ResponseTracker"]
+
+_UNDECIDED_MS = 9_000
+"""Swim and elections decide a doubt about a shard within this time, if they ever do."""
+
+
+class ResponseTracker:
+    """Keeps ``Record.response`` up to date. The caller makes the new versions.
+
+    :ivar results: by the id of each request of the last window that had any, the acknowledgement that it has made or
+        withdrawn.
+    """
+
+    def __init__(
+        self, cluster: Cluster, silences: Silences, groups: Groups, store: IncidentStore, descriptions: Descriptions
+    ) -> None:
+        self.results: dict[str, Acknowledgement] = {}
+        self._cluster = cluster
+        self._time = cluster.time
+        self._silences = silences
+        self._groups = groups
+        self._store = store
+        self._descriptions = descriptions
+
+    def open_record(self, incident_id: str) -> Record | None:
+        """Return the open incident that has an id, or that the one with this id has joined; or ``None``."""
+        # Each step leads to another incident, so this many are enough.
+        for _ in range(len(self._store.newest) + 1):
+            if incident_id in self._groups.records:
+                return self._groups.records[incident_id]
+            ended = self._store.newest.get(incident_id)
+            if ended is None or ended.part_of is None:
+                break
+            incident_id = ended.part_of
+        return None
+
+    # Requests.
+
+    def process_requests(self, requests: Sequence[OperatorRequest]) -> None:
+        """Process the requests of the current window."""
+        self.results = {}
+        for request in requests:
+            if isinstance(request, ForgetNode):
+                self._note_removal(request)
+            elif isinstance(request, Acknowledge | WithdrawAcknowledgement):
+                record = self.open_record(request.incident_id)
+                if record is not None:
+                    self._change_acknowledgement(record, request)
+
+    def _change_acknowledgement(self, record: Record, request: Acknowledge | WithdrawAcknowledgement) -> None:
+        # What has become worse before the request must not end the new acknowledgement.
+        self._follow_extent(record)
+        response = record.response
+        now_ms = self._time.now_ms
+        if isinstance(request, Acknowledge):
+            threatened_shards = self._cluster.shards.count_threatened(_UNDECIDED_MS)
+            response.extent.accept(self._descriptions.incident(record), now_ms, threatened_shards)
+            response.acknowledgement = Acknowledgement(request.by, now_ms, now_ms + request.duration_ms, request.note)
+            self.results[request.id] = response.acknowledgement
+            deed = f"acknowledged the incident for {duration_text(request.duration_ms)}"
+            self._add_action(
+                record, Action(now_ms, "acknowledged", request.by, _sentence(request.by, deed, request.note))
+            )
+        elif response.acknowledgement is not None:
+            self.results[request.id] = response.acknowledgement
+            deed = f"withdrew the acknowledgement{_of_other(response.acknowledgement.by, request.by)}"
+            response.acknowledgement = None
+            self._add_action(record, Action(now_ms, "withdrawn", request.by, _sentence(request.by, deed)))
+
+    def _note_removal(self, request: ForgetNode) -> None:
+        node = request.publisher.node
+        status = self._cluster.statuses.nodes.get(node)
+        # The node has connected again just before the request.
+        if status is not None and (status.name or "") == request.publisher.name:
+            return
+        text = _sentence(request.by, f"removed {request.label} from the cluster")
+        for record in self._groups.records.values():
+            if node in self._descriptions.incident(record).nodes:
+                self._add_action(record, Action(self._time.now_ms, "forgotten", request.by, text))
+
+    # Updates.
+
+    def follow(self, records: Iterable[Record]) -> None:
+        """Process the open incidents as they are now. Call it before each update."""
+        for record in records:
+            self._follow_extent(record)
+            self._add_silences(record)
+
+    def _follow_extent(self, record: Record) -> None:
+        """End the acknowledgement of an incident that has become worse, or whose time is over."""
+        response = record.response
+        now_ms = self._time.now_ms
+        silenced_nodes = {node for silence in self._silences.current for node in silence.nodes}
+        is_worse = response.extent.follow(self._descriptions.incident(record), now_ms, silenced_nodes)
+        is_worse |= response.has_gained_alarm
+        response.has_gained_alarm = False
+        acknowledgement = response.acknowledgement
+        if acknowledgement is None:
+            return
+        subject = f"The acknowledgement{_of_other(acknowledgement.by, None)}"
+        if acknowledgement.until_ms <= now_ms:
+            lapse = Action(acknowledgement.until_ms, "lapsed", None, f"{subject} expired.")
+        elif is_worse:
+            lapse = Action(now_ms, "lapsed", None, f"{subject} ended, because the incident became worse.")
+        else:
+            return
+        response.acknowledgement = None
+        self._add_action(record, lapse)
+
+    def _add_silences(self, record: Record) -> None:
+        """Add the silences for the cluster or for a node of the incident that have held since its start."""
+        incident = self._descriptions.incident(record)
+        for silence in (*self._silences.ended, *self._silences.current):
+            if not silence.overlaps(incident.from_ms, self._time.now_ms):
+                continue
+            if not silence.nodes or not set(silence.nodes).isdisjoint(incident.nodes):
+                for action in self._new_actions_of(silence, record):
+                    self._add_action(record, action)
+
+    def _new_actions_of(self, silence: Silence, record: Record) -> Iterator[Action]:
+        """Yield the start of a silence, and its end if an operator has asked for that; unless the story has them."""
+        response = record.response
+        if response.lacks_action("silenced", silence.id, silence.from_ms):
+            subject = self._subject_of(silence)
+            deed = f"silenced {subject} for {duration_text(silence.until_ms - silence.from_ms)}"
+            if silence.is_planned:
+                deed += ", as planned earlier"
+            text = _sentence(silence.by, deed, silence.reason)
+            yield Action(silence.from_ms, "silenced", silence.by, text, silence.id)
+        end = silence.early_end
+        if end and end.is_by_operator and response.lacks_action("unsilenced", silence.id, end.at_ms):
+            deed = f"ended the silence{_of_other(silence.by, end.by)} for {self._subject_of(silence)}"
+            yield Action(end.at_ms, "unsilenced", end.by, _sentence(end.by, deed), silence.id)
+
+    def _subject_of(self, silence: Silence) -> str:
+        return self._cluster.members.labels.text(silence.nodes) if silence.nodes else "the whole cluster"
+
+    def _add_action(self, record: Record, action: Action) -> None:
+        record.response.add_action(action)
+        self._descriptions.note_change([record])
+
+
+def _sentence(by: str | None, deed: str, own_text: str = "") -> str:
+    """Return a sentence about an operator, with the operator's own note or reason."""
+    sentence = f"{by or 'An operator'} {deed}"
+    return f"{sentence} ({own_text})." if own_text else f"{sentence}."
+
+
+def _of_other(owner: str | None, by: str | None) -> str:
+    """Return " of NAME" if something has another owner than the operator ``by``."""
+    return "" if owner in (None, by) else f" of {owner}"

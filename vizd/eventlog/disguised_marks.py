@@ -1,0 +1,65 @@
+"""Reads the two kinds of records that are stored as the mark of a refused watcher, which all folds skip.
+
+These are the counts of refused tokens, and the requests about silences of the releases up to 2.0.0. No other code looks
+at such a mark, and no further kind may be stored in this way: see ``requests``.
+"""
+
+import hashlib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from vizd.eventlog.marks import UNAUTHENTICATED, PublisherMark, SilenceRequest
+from vizd.eventlog.requests import BeginSilence, EndSilences, ForgetNode, OperatorRequest
+from vizd.eventlog.window import Window
+
+__all__ = ["RefusedTokens", "derived_silence_id", "marks_of_requests", "refused_tokens_of", "requests_of"]
+
+
+class RefusedTokens(NamedTuple):
+    """How many streams a daemon has refused for their token since its last such record."""
+
+    streams: int
+
+
+def refused_tokens_of(mark: PublisherMark) -> RefusedTokens | None:
+    """Return what a ``token_refusals_mark`` stores; ``None`` for any other mark."""
+    return RefusedTokens(mark.invalid) if mark.end == UNAUTHENTICATED else None
+
+
+def requests_of(window: Window) -> Sequence[OperatorRequest]:
+    """Return the requests of operators in a window, whichever release has stored them."""
+    # The marks of such a window only repeat its requests, see ``marks_of_requests``.
+    if window.requests:
+        return window.requests
+    return [_convert(mark.silence, window.end_ms) for mark in window.marks if mark.silence is not None]
+
+
+def _convert(stored: SilenceRequest, at_ms: int) -> OperatorRequest:
+    if stored.ends_all:
+        return EndSilences(id="", by=None, silence_id=None)
+    silence_id = derived_silence_id(at_ms, stored.nodes)
+    return BeginSilence(
+        id=silence_id, by=None, duration_ms=stored.duration_ms, nodes=stored.nodes, reason=stored.reason
+    )
+
+
+def derived_silence_id(from_ms: int, nodes: Sequence[int]) -> str:
+    """Return the id of a silence that was stored without one. It is the same from its mark and from a keyframe."""
+    subject = ",".join(map(str, (from_ms, *nodes)))
+    return hashlib.sha256(subject.encode()).hexdigest()[:8]
+
+
+def marks_of_requests(requests: Iterable[OperatorRequest]) -> Iterator[PublisherMark]:
+    """Yield the marks that a window needs beside these requests.
+
+    Release 2.0.0 ignores requests, and can share a Redis with this one. It must not keep a silence that a request has
+    ended or shortened. So each end tells it to end all, and it learns of each silence that can replace one of its own.
+    """
+    for request in requests:
+        match request:
+            case ForgetNode():
+                yield request.mark
+            case EndSilences():
+                yield SilenceRequest(duration_ms=0).to_mark()
+            case BeginSilence(by=None, from_ms=None):
+                yield SilenceRequest(request.duration_ms, request.nodes, request.reason).to_mark()
