@@ -23,7 +23,7 @@ from vizd.web.tls import TlsConnectionCreator
 
 # Only a daemon with --notify-file loads Apprise.
 if TYPE_CHECKING:
-    from vizd.diagnosis.notify.receivers import Receiver
+    from vizd.config.followed_receivers import ReceiversFile
 
 __all__ = ["Credentials", "PublisherAccess"]
 
@@ -64,7 +64,7 @@ class Credentials:
     :ivar redis_ca: CA certificates for Redis; ``None``: it has no TLS, or OpenSSL has to find those of the machine.
     :ivar warnings: the result of ``Config.warnings``. It is kept here, because that method reads the files, too.
     :ivar grpc_problem: the result of ``Config.grpc_problem``, for the same reason.
-    :ivar receivers: the receivers of notifications, whose URLs contain secrets.
+    :ivar receivers_files: have the receivers of notifications, whose URLs contain secrets.
     :ivar redis_certificate: ``None``: the daemon has no certificate for Redis.
     :ivar certificates: all that can be renewed.
     :ivar operators: the tokens for actions by HTTP; ``None``: actions are made by gRPC.
@@ -77,7 +77,7 @@ class Credentials:
     redis_ca: Sequence[X509] | None
     warnings: Sequence[str]
     grpc_problem: str | None
-    receivers: Sequence["Receiver"] = ()
+    receivers_files: Sequence["ReceiversFile"] = ()
     redis_certificate: ClientCertificate | None = None
     certificates: Sequence[Renewable] = ()
     operators: OperatorFile | None = None
@@ -117,7 +117,7 @@ class Credentials:
             redis_ca=_read_redis_authorities(config),
             redis_certificate=redis_certificate,
             certificates=certificates,
-            receivers=_read_receivers(config.notify_file or (), config.cluster_name or ""),
+            receivers_files=_read_receivers(config.notify_file or (), config.cluster_name or ""),
             warnings=config.warnings(),
             grpc_problem=config.grpc_problem(),
         )
@@ -132,7 +132,7 @@ class Credentials:
         for option, file in self._files_by_option().items():
             if file.is_hanging:
                 problems.append(f"a read of the file of {option} hangs: what was read last stays in force")
-            elif isinstance(file, TokenFile) and (problem := file.problem()):
+            elif problem := file.problem():
                 problems.append(f"the file of {option} {problem}")
         return problems
 
@@ -144,7 +144,8 @@ class Credentials:
             files["--publish-token-file"] = self.publishers
         if self.operators is not None:
             files["--operator-token-file"] = self.operators
-        return files | {certificate.option: certificate for certificate in self.certificates}
+        files |= {certificate.option: certificate for certificate in self.certificates}
+        return files | {file.option: file for file in self.receivers_files}
 
     def publisher_access(self) -> PublisherAccess:
         """Return the credentials for a publisher in this process."""
@@ -183,13 +184,17 @@ def _read_redis_certificate(cert: Path | None, key: Path | None) -> ClientCertif
         return ClientCertificate("--redis-cert", cert, key)
 
 
-def _read_receivers(paths: Sequence[Path], cluster_name: str) -> Sequence["Receiver"]:
+def _read_receivers(paths: Sequence[Path], cluster_name: str) -> Sequence["ReceiversFile"]:
     if not paths:
         return []
-    from vizd.diagnosis.notify.receivers_file import read_all_receivers
+    from vizd.config.followed_receivers import ReceiversFile
+    from vizd.diagnosis.notify.receivers_file import numbered_files
 
-    with _errors_naming(*paths):
-        return read_all_receivers(paths, cluster_name)
+    files = []
+    for number, path in numbered_files(paths):
+        with _errors_naming(path):
+            files.append(ReceiversFile(path, cluster_name, number))
+    return files
 
 
 @contextmanager

@@ -65,10 +65,11 @@ def create_notifier(
     :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
     """
     config = context.config
-    if not context.credentials.receivers:
+    if not config.notify_file:
         return None
     from vizd.diagnosis.notify.basis import Basis
     from vizd.diagnosis.notify.inputs import Settings
+    from vizd.diagnosis.notify.receivers_file import join_receivers
     from vizd.diagnosis.notify.service import Notifier
     from vizd.diagnosis.notify.stores import FileStore, Memory, RedisStore
 
@@ -90,9 +91,10 @@ def create_notifier(
         public_url=config.public_url,
         basis=None if folds.lacks_state else Basis(log=log_epoch.hex(), rules=_digest_of_rules(folds)),
     )
+    files = context.credentials.receivers_files
     return Notifier(
         settings,
-        lambda: context.credentials.receivers,
+        lambda: join_receivers([file.receivers for file in files], config.notify_severity),
         folds,
         staleness=lambda: staleness.current,
         store=store,

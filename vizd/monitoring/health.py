@@ -74,7 +74,7 @@ class DaemonStatus:
     :ivar is_draining: whether the daemon is stopping; ``Vizd`` sets it.
     :ivar log_time: compares the time of the log with the clock; ``None``: they are not compared.
     :ivar expiries: returns when the daemon's certificates expire.
-    :ivar file_problems: returns what is wrong with the files of tokens and certificates.
+    :ivar file_problems: returns what is wrong with the files of tokens, certificates and receivers.
     """
 
     log: ILog

@@ -1,5 +1,6 @@
 """Notifications of real daemons, to receivers on this machine."""
 
+import os
 import signal
 import subprocess
 import sys
@@ -19,6 +20,11 @@ ENDED = "prod-eu: ENDED: db-2 died."
 SHORT_WAITS = """
 from vizd.diagnosis.notify import dispatcher, stale_alarm
 dispatcher._CATCH_UP_S, stale_alarm._OPENS_AFTER_MS, stale_alarm._ENDS_AFTER_MS = 0.1, 0, 0
+"""
+QUICK_RELOAD = """
+from vizd.access import reloader
+from vizd.config.followed_receivers import ReceiversFile
+ReceiversFile.RELOAD_INTERVAL_S, reloader.HANGS_AFTER_S = 0.05, 1
 """
 
 
@@ -93,6 +99,27 @@ class NotifierTests(SharedCase):
         self.assertEqual(hanging.titles(2), [DIED, DIED])
         self.revive_node(second)
         self.assertEqual(good.titles(2), [DIED, ENDED])
+
+    def test_the_daemon_follows_its_file_and_keeps_the_last_good_one(self) -> None:
+        old, new = self.webhook(), self.webhook()
+        options = self.options(old)
+        path = Path(options[0].partition("=")[2])
+        daemon = self.alone(*options, f"--data-dir={path}.data", prelude=QUICK_RELOAD)
+        path.write_text(f"warning = {new.url}")
+        daemon.wait_for("has changed, and has line 1")
+        path.write_text(f"{old.url}\npager = {old.url}2")
+        daemon.wait_for("is rejected")
+        [warning] = daemon.get("/health")[1]["warnings"]
+        self.assertRegex(warning, "^the file of --notify-file is rejected, .*: line 2 has a tag")
+        self.kill_node(daemon)
+        self.assertEqual((new.titles(1), old.posts), ([DIED], []))
+        path.unlink()
+        os.mkfifo(path)
+        daemon.wait_for("a read has not ended")
+        self.assertIn("--notify-file hangs", daemon.get("/health")[1]["warnings"][0])
+        self.revive_node(daemon)
+        self.assertEqual(new.titles(2), [DIED, ENDED])
+        self.assertNotIn(SECRET, "\n".join(daemon.lines))
 
     def test_one_of_two_daemons_sends_and_the_other_takes_over(self) -> None:
         self.redis()

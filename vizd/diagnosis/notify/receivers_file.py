@@ -30,11 +30,9 @@ def numbered_files(paths: Sequence[Path]) -> list[tuple[int, Path]]:
     return list(enumerate(paths, 1 if len(paths) > 1 else 0))
 
 
-def read_all_receivers(
-    paths: Sequence[Path], cluster_name: str = "", default_severity: str = "critical"
-) -> list[Receiver]:
+def read_all_receivers(paths: Sequence[Path], default_severity: str) -> list[Receiver]:
     """Do what ``read_receivers`` does for several files, and join their receivers."""
-    files = [read_receivers(path, cluster_name, number) for number, path in numbered_files(paths)]
+    files = [read_receivers(path, file_number=number) for number, path in numbered_files(paths)]
     return join_receivers(files, default_severity)
 
 
