@@ -5,6 +5,7 @@ and one whose own fsyncs are backed up. The reference is the same daemon before 
 """
 
 import json
+import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -14,6 +15,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
+import httpx
 import websockets.sync.client
 
 from bench.harness.cores import CLIENTS, on
@@ -44,6 +46,8 @@ ELECTION_EVERY_S = 0.1
 MAX_ELECTION_MS = 200
 MAX_BACKED_UP_MS = 2_000
 MAX_ANSWER_MS = 1_000
+ACTIONS = 5
+OPERATOR_TOKEN = secrets.token_hex(32)
 MAX_TICK_MS = 55
 MAX_RECOVERY_S = 5.0
 ARRIVAL_TIMEOUT_S = 60.0
@@ -112,12 +116,18 @@ class _Elections:
         return [self._delays_ms[node, term] for term in terms]
 
 
+def _write_operators(directory: Path) -> str:
+    path = directory / "operators"
+    path.write_text(f"{OPERATOR_TOKEN} bench\n")
+    return str(path)
+
+
 @contextmanager
 def _served(dashboards: int, filters: int) -> Iterator[tuple[Daemon, Publisher]]:
     queries = [f"json=true&max_kbps={KBPS}&{FILTERS[at % filters]}".rstrip("&") for at in range(dashboards)]
     with (
         TemporaryDirectory(prefix="vizd-overload-") as directory,
-        daemon(Path(directory)) as running,
+        daemon(Path(directory), "--operator-token-file", _write_operators(Path(directory))) as running,
         Publisher(running.grpc_port, nodes=FLOODING_NODES, is_real_mix=True) as flood,
         Crowd() as crowd,
         on(CLIENTS),
@@ -155,6 +165,18 @@ def _answer_ms(running: Daemon) -> float:
     return (time.monotonic() - began_s) * 1_000
 
 
+def _action_ms(running: Daemon) -> float:
+    """Start a silence several times, and return the longest time until the answer that it is stored."""
+    url = f"http://127.0.0.1:{running.http_port}/api/silences"
+    durations_ms = []
+    with httpx.Client(headers={"Authorization": f"Bearer {OPERATOR_TOKEN}"}, trust_env=False, timeout=60) as client:
+        for _ in range(ACTIONS):
+            began_s = time.monotonic()
+            client.post(url, json={"duration_ms": 1_000}).raise_for_status()
+            durations_ms.append((time.monotonic() - began_s) * 1_000)
+    return max(durations_ms)
+
+
 def _recovery_s(running: Daemon, flood: Publisher) -> float:
     """End the flood, and return the time until its events are stored and all dashboards are live."""
     began_s = time.monotonic()
@@ -175,6 +197,7 @@ def flood_row(crowd: str) -> Row:
         terms = elections.report(FLOOD_S, BACKED_UP_RATE)
         after = _Progress.of(running)
         answer_ms = _answer_ms(running)
+        action_ms = _action_ms(running)
         rules = {each["rule"] for each in json.loads(running.get("/api/insight"))["findings"]}
         recovery_s = _recovery_s(running, flood)
         peak_mib = rss_peak_bytes(running.pid) / MIB
@@ -185,6 +208,7 @@ def flood_row(crowd: str) -> Row:
     conditions = {
         f"ticks are more than {MAX_TICK_MS} ms apart": tick_ms <= MAX_TICK_MS,
         f"`/api/cluster` takes more than {MAX_ANSWER_MS:,} ms": answer_ms <= MAX_ANSWER_MS,
+        f"an action takes more than {MAX_ANSWER_MS:,} ms": action_ms <= MAX_ANSWER_MS,
         f"a backed-up election takes more than {MAX_BACKED_UP_MS:,} ms": backed_up_ms <= MAX_BACKED_UP_MS,
         f"not live again within {MAX_RECOVERY_S:g} s": recovery_s <= MAX_RECOVERY_S,
         "no finding `daemon-late`": "daemon-late" in rules,
@@ -194,6 +218,7 @@ def flood_row(crowd: str) -> Row:
         ("accepted events per second", f"{after.events_per_s(before):,.0f}"),
         ("mean time between two windows", f"{tick_ms:.0f} ms"),
         ("response time of `/api/cluster`", f"{answer_ms:,.0f} ms"),
+        ("longest response time of five silences", f"{action_ms:,.0f} ms"),
         ("longest delay of the busy node's elections", f"{backed_up_ms:,} ms"),
         ("time after the flood until all dashboards are live", f"{recovery_s:.1f} s"),
         ("peak RSS", f"{peak_mib:.0f} MiB"),
