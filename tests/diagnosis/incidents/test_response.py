@@ -138,6 +138,10 @@ class ExtentTests(SynchronousTestCase):
         self.assertEqual(self.worsenings((10, risk), (30, stop)), [])
         self.assertEqual(self.worsenings((30, risk), (2, stop), (5, risk), (10, stop)), [3])
 
+    def test_but_not_if_a_node_has_just_returned(self) -> None:
+        risk, stop = incident_with(down=(1, 2, 3), at_risk_now=4), incident_with(down=(2, 3), stopped_now=4)
+        self.assertEqual(self.worsenings((30, risk), (30, stop)), [])
+
     def test_a_further_node_unless_it_is_silenced_or_was_back_only_briefly(self) -> None:
         one, both = incident_with(down=(1,), problem="harm"), incident_with(down=(1, 2), problem="harm")
         self.assertEqual(self.worsenings((5, one), (5, both), (50, one), (5, both), (65, one), (5, both)), [1, 5])

@@ -70,8 +70,8 @@ class Extent(msgspec.Struct):
         # Each of these has to run, because it also notes what has improved.
         signs = [
             self._follow_outage(incident, now_ms),
-            self._follow_stop(incident, now_ms),
             self._follow_nodes(incident, now_ms, silenced_nodes),
+            self._follow_stop(incident, now_ms),
             self._follow_danger(incident, now_ms),
             self.is_less_severe_than(incident.severity),
             incident.impact.may_have_lost_data and not self.may_have_lost_data,
@@ -138,7 +138,9 @@ class Extent(msgspec.Struct):
             self.stopped_ms = now_ms
         if self.risk_ms is None or now_ms - self.stopped_ms < _SURE_STOP_MS:
             return False
-        is_late = self.stopped_ms - self.risk_ms >= _LATE_STOP_MS
+        # A node that returns can confirm the deaths of the others. That is more certainty, and no more harm.
+        has_node_returned = any(at_ms < now_ms for at_ms in self.away_ms.values())
+        is_late = self.stopped_ms - self.risk_ms >= _LATE_STOP_MS and not has_node_returned
         self.risk_ms = None
         return is_late
 
