@@ -354,3 +354,13 @@ class FileWithoutFoldsTests(SynchronousTestCase):
         self.assertEqual((outage.severity, outage.impact.unknown_shards), ("critical", 2))
         steps = " ".join(step.text for step in outage.steps)
         self.assertRegex(steps, "Fsyncs stopped on node 1.*[Nn]ode 2")
+
+
+class ActionTests(SynchronousTestCase):
+    def test_a_file_accepts_no_action(self) -> None:
+        opened = serve_file(NODE_CRASH.read_bytes())
+        browser = Browser(opened.root, opened.clock)
+        browser.ask("/api/silences", "POST", b'{"duration_ms":60000}')
+        answer = browser.heard()
+        self.assertEqual((answer.status, answer.json["error"]["code"]), (403, "read_only"))
+        self.assertEqual(opened.json("/api/operator"), {"name": None, "has_operators": False})

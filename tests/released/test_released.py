@@ -112,7 +112,7 @@ class NamesTests(SynchronousTestCase):
         opened = serve_file((FOLDER / "1.5.0/incident.viz").read_bytes())
         incident, *_ = opened.json("/api/incidents")["incidents"]
         names = public_names()["http"]
-        parameters = [name for name in names if "?" in name]
+        parameters = [name for name in names if "?" in name and name.startswith("GET ")]
         routes = {name.partition("?")[0] for name in parameters}
         routes_with_required = {name.partition("?")[0] for name in parameters if names[name].endswith(REQUIRED)}
         for route in sorted(routes - routes_with_required):

@@ -17,6 +17,6 @@ def incident(**fields: Any) -> Incident:
         "id": "node-dead.node-2.7", "severity": "critical", "title": "Node 2 died.", "rest": "Shard 3 has no leader.",
         "cause": "node-dead", "open": True, "from_ms": START_MS, "to_ms": None, "steps": [step("Node 2 stopped.")],
         "effects": [], "changes": [], "findings": [], "nodes": [2], "shards": [3], "sides": [], "omitted": {},
-        "part_of": None, "impact": None, "advice": [], "archived": False,
+        "part_of": None, "impact": None, "advice": [], "archived": False, "acknowledgement": None, "actions": [],
     }  # fmt: skip
     return cast(Incident, defaults | fields)

@@ -52,8 +52,8 @@ class _Request:
 
 
 @click.command()
-@click.argument("duration", metavar="DURATION|list|off")
-@click.argument("arguments", metavar="[NODE...|ID]", nargs=-1)
+@click.argument("duration", metavar="DURATION|off")
+@click.argument("arguments", metavar="[NODE]...", nargs=-1)
 @click.option("--reason", default="", metavar="TEXT", help="why; everybody who looks at the cluster sees it")
 @click.option("--start", type=START_TYPE, metavar="TIME", help="begin later: 22:00 (UTC), 2h from now, or ISO 8601")
 @click.option("--all", "ends_all", is_flag=True, help="with off: end everybody's silences, also the planned ones")
@@ -78,7 +78,8 @@ def silence(
     DURATION is such as 30m, 2h or 1h30m, and at most 7d. NODE is a number, name or label. Without one, the silence is
     for the whole cluster. A silence for nodes never hides a stop of writes.
 
-    off ends your own active silences, or the one with an ID from list. On a daemon without operators, it ends all.
+    "silence list" shows the active and the planned ones. "silence off" ends your own active ones, or all on a daemon
+    without operators. "silence off ID" ends one of the list.
     """
     check_texts("NODE or --reason", reason, *arguments)
     grpc_access = partial(operator_access, options, target, publish_token_file, tls_cert, tls_key)

@@ -84,7 +84,7 @@ async def _read_model(api: Api) -> Model:
     if summary.severity == "info":
         summary = msgspec.structs.replace(summary, severity=None)
     model.summary = summary
-    model.incidents = {incident["id"]: incident for incident in answer["incidents"]}
+    model.incidents = {incident["id"]: incident for incident in answer.get("incidents", ())}
     return model
 
 
