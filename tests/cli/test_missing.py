@@ -6,6 +6,7 @@ import json
 from contextlib import redirect_stderr, redirect_stdout
 from typing import Any
 
+import grpc
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
@@ -20,7 +21,8 @@ from vizd.cli.missing_text import lost_text, unrecorded_text
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
-from vizd.wire.vizd_pb2 import VizEvent, WalEvt
+from vizd.state.coverage import Coverage
+from vizd.wire.vizd_pb2 import Hello, PublishRequest, VizEvent, WalEvt
 
 FORMS = ((), ("--json",), ("--csv",))
 
@@ -66,6 +68,19 @@ class DaemonTests(VizctlCase):
             self.assertRegex(self.messages("history", *form), r"warning: .*lost.* 900 events of (db-4|node 4) ")
         self.assertEqual([loss["events"] for loss in self.items("history", "--last", "9")[-1]["lost"]], [900])
         self.assertNotIn("warning", self.messages("history", "--nodes", "1"))
+
+    def test_history_says_that_its_losses_are_not_complete_beyond_the_limit_of_nodes(self) -> None:
+        self.assertNotIn("truncated", self.items("history")[-1])
+        with grpc.insecure_channel(f"127.0.0.1:{self.daemon.grpc_port}") as channel:
+            publish = channel.stream_stream("/norikv.viz.v1.VizIngestService/Publish", PublishRequest.SerializeToString)
+            for first in range(0, Coverage.MAX_NODES + 1, 50):
+                hellos = [Hello(node=node, node_name="n", incarnation=1) for node in range(first, first + 50)]
+                calls = [publish(iter([PublishRequest(hello=hello)])) for hello in hellos]
+                self.assertTrue(all(list(call) for call in calls))
+        self.daemon.wait_until(lambda: self.daemon.get("/api/history?types=raft")[1].get("truncated"))
+        self.assertIn("further events may have been lost", self.messages("history"))
+        later_ms = self.daemon.get("/api/state?types=raft")[1]["at"] + 1_000
+        self.assertNotIn("truncated", self.daemon.get(f"/api/history?from={later_ms}&to={later_ms + 1}")[1])
 
     def test_export_names_lost_events(self) -> None:
         self.publish()

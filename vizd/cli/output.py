@@ -203,6 +203,8 @@ class Output:
         self.warn_if_unrecorded(totals)
         if losses := totals.get("lost"):
             self.print_warning(lost_text(losses, self.node_name))
+        if totals.get("truncated"):
+            self.print_warning("further events may have been lost: the daemon's record of losses has reached its limit")
 
     def warn_if_stale(self, answer: Mapping[str, Any]) -> None:
         """Warn if the answer says that the daemon stores no new events. Call it before the answer is printed."""

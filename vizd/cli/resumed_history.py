@@ -14,7 +14,7 @@ from vizd.client.errors import DaemonError
 
 __all__ = ["resumed_history"]
 
-_MISSING_FIELDS = ("lost", "unrecorded")
+_MISSING_FIELDS = ("lost", "truncated", "unrecorded")
 """The fields of the totals that say what the range lacks."""
 
 

@@ -159,6 +159,7 @@ class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
     cancelled: Annotated[bool, "whether the client or a stop of the daemon has ended the history early"] = False
     log_from_ms: Annotated[Ms, "where the log begins: it knows nothing before this time"] = 0
     lost: Annotated[list[Loss], IF_SET, "the selected nodes that have lost events in the range"] = []
+    truncated: Annotated[bool, IF_SET, "`lost` may be too low, because the daemon has reached a limit"] = False
     unrecorded: Annotated[list[Unrecorded], IF_SET, "the times within the log of which the daemon has no record"] = []
 
 

@@ -256,7 +256,11 @@ class Coverage:
     @property
     def truncated(self) -> bool:
         """Whether a node, or some of its time since ``oldest_ms``, is left out because of a limit."""
-        return self._left_out_ms is not None and self._left_out_ms >= (self.oldest_ms or 0)
+        return self.is_truncated_since(0)
+
+    def is_truncated_since(self, from_ms: int) -> bool:
+        """Return whether a limit may have left out something of the time from ``from_ms`` on."""
+        return self._left_out_ms is not None and self._left_out_ms >= max(from_ms, self.oldest_ms or 0)
 
     def __contains__(self, number: int) -> bool:
         return number in self._nodes

@@ -117,7 +117,10 @@ class DaemonParts(StreamParts):
             for node, total in sorted(self.coverage.losses(from_ms, to_ms).items())
             if nodes.passes([node])
         ]
-        return ({"lost": lost} if lost else {}) | self.unrecorded_field(from_ms, to_ms)
+        fields: dict[str, Any] = {"lost": lost} if lost else {}
+        if self.coverage.is_truncated_since(from_ms):
+            fields["truncated"] = True
+        return fields | self.unrecorded_field(from_ms, to_ms)
 
     def unrecorded_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
         """Return the field ``unrecorded`` of an answer that is made from the log, or no field if it would be empty."""

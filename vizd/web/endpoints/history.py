@@ -17,7 +17,18 @@ from vizd.eventlog.window import Gap, Page, PageLimits
 from vizd.messages import websocket as messages
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import COUNT, STRING, array, integer, nullable, object_with, ref, timestamp, with_description
+from vizd.schema.schema import (
+    BOOLEAN,
+    COUNT,
+    STRING,
+    array,
+    integer,
+    nullable,
+    object_with,
+    ref,
+    timestamp,
+    with_description,
+)
 from vizd.stream.backward_search import BackwardSearch
 from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
@@ -44,6 +55,7 @@ _OPTIONAL_TOTALS = {
         nullable(integer()), "only with `last`: the `to` of the request for older events; null: there are none"
     ),
     "lost": array(schema_of(messages.Loss, summary_of(messages.Loss))),
+    "truncated": with_description(BOOLEAN, "true: `lost` may be too low, because the daemon has reached a limit"),
     **OUTSIDE,
     **UNRECORDED,
 }
