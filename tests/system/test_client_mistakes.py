@@ -56,6 +56,13 @@ class MistakeTests(SharedCase):
             ("/api/history?node%5B0%5D=1", "'node' is unknown here: use nodes"),
             ("/api/export?start=1", "'start' is unknown here: use from"),
             ("/api/state?to=1", "'to' is unknown here: the known names are at, types, nodes, shards"),
+            ("/api/state?_=1&time=1", "'time' is unknown here: the known names are at, types, nodes, shards"),
+            ("/api/history?since=1", "use from; the known names are from, to, types, nodes, shards, limit, last"),
+            ("/api/history?filter%5Btypes%5D=raft", "'filter[types]' is unknown here"),
+            ("/api/history?12345", "'12345' is unknown here"),
+            ("/api/insight?open=true", "'open' is unknown here: this path has no parameters"),
+            ("/api/silences?nodes=2", "this path has no parameters"),
+            ("/api/incidents/a.b.1?id=a.b.2", "'id' is unknown here"),
             ("/api/history?format=csv", "'format' is unknown here"),
             ("/api/history?types=Raft;Swim", "types: a semicolon ends the list"),
             ("/api/history?shards%5B%5D=1;;2", "shards: a semicolon ends the list"),
@@ -69,14 +76,17 @@ class MistakeTests(SharedCase):
     def test_other_parameters_are_ignored_with_a_warning(self) -> None:
         daemon = self.start()
         for target in (
-            "/api/history?pretty=1",
-            "/api/stats?types=wal",
+            "/api/history?_pretty=1",
+            "/api/stats?json=true",
             "/health?node=1;2",
-            "/api/history?_=1&rnd=2&nonce=3&token=4&format=json&json=true&12345",
+            "/ready?probe=1",
+            "/api/history?_=1&_rnd=2&format=json&json=true&types[]=wal&from_ms=0",
             "/api/history?types=wal;nodes=1;",
-            "/api/history?limit=1;2&nodes=1&2&to_ms",
+            "/api/history?limit=1&to_ms",
         ):
             self.assertEqual(daemon.get(target)[0], 200, target)
+        with daemon.watch("?json=true&signature=abc&expires=1") as ws:
+            self.assertEqual(hear(ws)["type"], "connected")
         hints = [line.rpartition(": ")[2] for line in lines_with("ignores the parameter", daemon)]
         known = "the known ones are from, to, types, nodes, shards, limit, last"
         self.assertEqual(hints[:2], [known, "it has no parameters"])

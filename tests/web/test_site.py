@@ -92,7 +92,7 @@ class SiteTests(SynchronousTestCase):
         self.assertEqual(self.browser.heard().status, 404)
 
     def test_a_query_does_not_change_the_path(self) -> None:
-        self.assertEqual(self.browser.get("/api/stats?x=/y").status, 200)
+        self.assertEqual(self.browser.get("/api/stats?_x=/y").status, 200)
 
     def test_other_methods_are_answered_with_405_and_the_allowed_methods(self) -> None:
         for method in ("POST", "PUT", "DELETE", "PATCH", "TRACE", "BREW", "get"):
@@ -161,7 +161,7 @@ class SiteTests(SynchronousTestCase):
 
     def test_a_target_with_a_host_replaces_the_host_header(self) -> None:
         for target, host, status in (
-            ("http://localhost:9090/api/stats?x=1", "evil.example", 200),
+            ("http://localhost:9090/api/stats?_x=1", "evil.example", 200),
             ("HTTP://localhost/api/stats", "localhost", 200),
             ("http://evil.example/api/stats", "localhost", 403),
             ("http://user@localhost/api/stats", "localhost", 403),
@@ -229,11 +229,11 @@ class SiteTests(SynchronousTestCase):
         allowed = self.browser.heard().headers["access-control-allow-headers"]
         self.assertEqual(allowed, "authorization, accept, x-requested-with, content-type")
 
-    def test_an_unknown_parameter_is_ignored_and_logged(self) -> None:
+    def test_an_unknown_parameter_of_the_health_check_is_ignored_and_logged(self) -> None:
         with logged() as lines:
-            self.assertEqual(self.browser.get("/api/stats?pretty=1").status, 200)
+            self.assertEqual(self.browser.get("/health?pretty=1").status, self.browser.get("/health").status)
         [warning] = [text for level, text in lines if level is LogLevel.warn]
-        self.assertRegex(warning, "^/api/stats ignores the parameter 'pretty' of .*: it has no parameters")
+        self.assertRegex(warning, "^/health ignores the parameter 'pretty' of .*: it has no parameters")
 
     def test_http_1_0_needs_no_host(self) -> None:
         self.browser.send(b"GET /api/stats HTTP/1.0\r\n\r\n")
@@ -341,15 +341,15 @@ class SiteTests(SynchronousTestCase):
 
     def test_too_many_parameters_are_400(self) -> None:
         for mark in "&;":
-            self.assertEqual(self.browser.get("/api/stats?" + mark.join(["a=1"] * MAX_PARAMETERS)).status, 200)
-            answer = self.browser.get("/api/stats?" + mark.join(["a=1"] * (MAX_PARAMETERS + 1)))
+            self.assertEqual(self.browser.get("/api/stats?" + mark.join(["_=1"] * MAX_PARAMETERS)).status, 200)
+            answer = self.browser.get("/api/stats?" + mark.join(["_=1"] * (MAX_PARAMETERS + 1)))
             self.assertEqual((answer.status, answer.json["error"]["code"]), (400, "parameter"))
             self.assertIn(f"over {MAX_PARAMETERS} parameters", answer.json["error"]["message"])
 
     def test_too_many_invalid_escapes_are_400(self) -> None:
-        self.assertEqual(self.browser.get("/api/stats?a=" + "%2C" * 10_000 + "%" * MAX_INVALID_ESCAPES).status, 200)
+        self.assertEqual(self.browser.get("/api/stats?_a=" + "%2C" * 10_000 + "%" * MAX_INVALID_ESCAPES).status, 200)
         too_many = "%" * (MAX_INVALID_ESCAPES + 1)
-        for target in f"/api/stats?a={too_many}", f"/{too_many}", f"/api/stats{too_many}", f"/unknown{too_many}":
+        for target in f"/api/stats?_a={too_many}", f"/{too_many}", f"/api/stats{too_many}", f"/unknown{too_many}":
             answer = self.browser.get(target)
             self.assertEqual((answer.status, answer.json["error"]["code"]), (400, "parameter"))
             self.assertIn("write a percent sign as %25", answer.json["error"]["message"])
@@ -364,7 +364,7 @@ class SiteTests(SynchronousTestCase):
     def test_a_request_line_for_ten_thousand_nodes_fits(self) -> None:
         nodes = ",".join(str(2**32 - 1 - number) for number in range(10_000))
         self.assertGreater(len(nodes), 100_000)
-        self.assertEqual(self.browser.get(f"/api/stats?nodes={nodes}").status, 200)
+        self.assertEqual(self.browser.get(f"/api/stats?_nodes={nodes}").status, 200)
 
     def test_headers_that_are_too_long_are_refused_and_closed(self) -> None:
         line = b"GET /" + b"x" * MAX_HEADER_BYTES

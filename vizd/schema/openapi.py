@@ -25,8 +25,8 @@ Events and state of a running NoriKV cluster. `/api/asyncapi.json` describes the
 Every path also answers OPTIONS, and HEAD if it answers GET. The answer to other methods is 405, and to other paths 404,
 both with an `Error`. POST and DELETE need an operator's token, and take no query.
 
-A path with parameters answers 400 to an unknown one that is near one of them or that another path takes, and
-to a list with `;`. Other unknown parameters are ignored. A boolean without a value is true. Repeated lists are joined;
+A path under `/api/` answers 400 to an unknown parameter, unless its name begins with `_`, and
+to a list with `;`. A boolean without a value is true. Repeated lists are joined;
 of other parameters, the last value is used. The answer to a request whose Origin or Host is not allowed is 403. Later
 versions may add properties to objects."""
 

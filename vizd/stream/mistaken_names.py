@@ -1,7 +1,7 @@
 """Decides which unknown names of a request are mistakes: parameters of a URL, and keys of a message.
 
-To ignore a mistake would give the client other data than it has asked for. All other unknown names are ignored, because
-caches, proxies and libraries add their own.
+To ignore a mistake would give the client other data than it has asked for. In ``/api/``, each unknown name is one. The
+WebSocket ignores the others, because proxies sign its URL and libraries add their own keys.
 """
 
 import re
@@ -9,7 +9,7 @@ from collections.abc import Collection
 
 from vizd.util.name_hints import mistyped_name, range_name
 
-__all__ = ["MAX_UNKNOWN_NAMES", "REQUEST_NAMES", "describe_mistake"]
+__all__ = ["MAX_UNKNOWN_NAMES", "REQUEST_NAMES", "describe_mistake", "describe_unknown"]
 
 MAX_UNKNOWN_NAMES = 32
 """More unknown names in one request are refused. So many take about 2 ms to examine."""
@@ -43,6 +43,16 @@ def describe_mistake(unknown_names: Collection[str], known_names: Collection[str
         if _is_meant_for_us(name, stem):
             return f"{name!r} is unknown here: the known names are {', '.join(known_names)}"
     return None
+
+
+def describe_unknown(name: str, known_names: Collection[str]) -> str:
+    """Return the text of the error for a name, with all known ones, and first the one that was probably meant."""
+    shown_name = name[:_MAX_NAME_CHARS]
+    if not known_names:
+        return f"{shown_name!r} is unknown here: this path has no parameters"
+    meant_name = _meant_name(_AFFIX.sub("", shown_name), known_names)
+    hint = f"use {meant_name}; " if meant_name else ""
+    return f"{shown_name!r} is unknown here: {hint}the known names are {', '.join(known_names)}"
 
 
 def _meant_name(stem: str, known_names: Collection[str]) -> str | None:

@@ -85,7 +85,7 @@ class ActionEndpoint(ApiEndpoint[DaemonParts]):
         address = self.client_of(request).address
         name = self._admission.check_operator(self.authorization_values(request), address)
         # If ``?nodes=2`` were ignored, the whole cluster would be silenced.
-        if request.uri.partition(b"?")[2]:
+        if any(not name.startswith("_") for name in self.query(request).names):
             raise Refused(400, "parameter", "an action takes no query: put its fields into a JSON body")
         ensureDeferred(self._answer(request, actions, Caller(name, address)))
         return NOT_DONE_YET

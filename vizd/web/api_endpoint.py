@@ -53,20 +53,23 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
     def __init__(self, parts: _Parts) -> None:
         super().__init__(parts.admission, self.operation.access)
         self.parts = parts
+        query_names = self.operation.query_names
+        self._query_parameters = [each for each in self.operation.parameters if each.name in query_names]
         if self.operation.method != "GET":
             self.methods = self.path_methods = (self.operation.method.encode(),)
 
     def query(self, request: Request) -> Query:
         """Return the declared parameters of a request."""
-        return Query(request.args or {}, self.operation.parameters, request.uri)
+        return Query(request.args or {}, self._query_parameters, request.uri)
 
     def before_get(self, request: Request) -> None:
         """Refuse a query with a mistake. Log the parts that are ignored, because the answer does not show that."""
         query = self.query(request)
         known_names = self.operation.query_names
-        # No query can change the answer of a path without parameters.
-        if known_names:
-            query.check_names(known_names)
+        is_strict = self.operation.path.startswith("/api/")
+        # Monitors add their own parameters to the other paths without any, such as ``/metrics``.
+        if is_strict or known_names:
+            query.check_names(known_names, is_strict=is_strict)
         for name in logged_names(query.unknown_names):
             _logger.warn(
                 "{path} ignores the parameter {name!r} of {client}: {hint}",

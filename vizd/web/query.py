@@ -1,8 +1,6 @@
 """Query parameters: functions that declare them, those that several endpoints share, and the values of one request.
 
 An endpoint lists its parameters in its ``Operation``, and reads a value as ``query[PARAMETER]``.
-
-``vizd.stream.mistaken_names`` decides which unknown parameters are refused. The others are ignored.
 """
 
 import re
@@ -13,7 +11,7 @@ from vizd.events.selection import TYPES_ITEMS, parse_id, split_list
 from vizd.schema.openapi import Parameter
 from vizd.schema.schema import BOOLEAN, MAX_U64, NUMBER, U32, array, integer, string_enum
 from vizd.stream.filter import Filter
-from vizd.stream.mistaken_names import describe_mistake
+from vizd.stream.mistaken_names import describe_mistake, describe_unknown
 from vizd.util.time_units import parse_unix_time, unix_time_ms
 
 __all__ = [
@@ -217,14 +215,22 @@ class Query:
             elif _SYNONYMS.get(name, name) not in self._values:
                 self._unknown.setdefault(name, [b""])
 
-    def check_names(self, known_names: Sequence[str]) -> None:
-        """:raises InvalidParameter: a part of the query would be ignored, although it is meant to change the answer."""
+    def check_names(self, known_names: Sequence[str], *, is_strict: bool) -> None:
+        """Check that no part of the query would be ignored, although it is meant to change the answer.
+
+        :param is_strict: refuse each unknown name that does not begin with ``_``, and not only likely mistakes.
+        :raises InvalidParameter: there is such a part.
+        """
         if self._cut_list:
             raise InvalidParameter(f"{self._cut_list}: a semicolon ends the list: separate its items with commas")
         suspects = [
             name for name, values in self._unknown.items() if values[-1].lower() not in _ASKS_FOR_JSON.get(name, ())
         ]
-        mistake = describe_mistake(suspects, known_names)
+        if is_strict:
+            refused_name = next((name for name in suspects if not name.startswith("_")), None)
+            mistake = None if refused_name is None else describe_unknown(refused_name, known_names)
+        else:
+            mistake = describe_mistake(suspects, known_names)
         if mistake:
             raise InvalidParameter(mistake)
 

@@ -14,6 +14,7 @@ from websockets.sync.client import ClientConnection
 
 from tests.support.events.kinds import NOT_A_NUMBER, WITH_FINDINGS, published
 from tests.support.events.protobuf import event_of
+from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
 from tests.support.tokens import both_ports, token_named
 from tests.support.web.schemas import Described
@@ -213,6 +214,10 @@ class WebSocketTests(SynchronousTestCase):
             self.hear(ws)
             node.send([event_of(event) for event in WITH_FINDINGS])
             self.hear_until(ws, "batch")
+        without_redis = Daemon(f"--redis-url=redis://127.0.0.1:{reserved_port()}")
+        self.addCleanup(without_redis.kill)
+        with without_redis.watch(query) as ws:
+            self.hear_until(ws, "log_stall")
 
     def test_all_json_messages_match_the_document(self) -> None:
         self.converse("true")

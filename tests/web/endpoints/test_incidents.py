@@ -150,8 +150,9 @@ class IncidentsEndpointTests(IncidentsCase):
         for query in ("at=x", "at=-1", "from=2&to=1", "from=1e99", "to=", "open=maybe"):
             self.assertIn(query.partition("=")[0], self.get(f"incidents?{query}", 400)["error"]["message"], query)
 
-    def test_unknown_parameters_are_ignored(self) -> None:
-        self.assertEqual(self.incidents("id=x&severity=none"), [])
+    def test_only_unknown_parameters_with_an_underscore_are_ignored(self) -> None:
+        self.assertEqual(self.incidents("_id=x"), [])
+        self.get("incidents?severity=none", status=400)
 
 
 class ReachabilityEndpointTests(IncidentsCase):

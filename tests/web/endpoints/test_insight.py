@@ -86,7 +86,7 @@ class InsightEndpointTests(SynchronousTestCase):
     def test_many_findings_are_sent_in_slices_and_compressed_on_request(self) -> None:
         self.folded.connect(1)
         self.folded.happen([window_event("Swim.Suspect", node=node) for node in range(200)])
-        answer = self.get("whatever=1", accept_encoding="gzip")
+        answer = self.get(accept_encoding="gzip")
         said = json.loads(gzip.decompress(answer.body))
         self.assertEqual((len(said["findings"]), said["truncated"]), (100, True))
         self.assertEqual(len({each["id"] for each in said["findings"]}), 100)
