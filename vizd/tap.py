@@ -20,7 +20,7 @@ from twisted.python.usage import UsageError
 
 from vizd import __version__
 from vizd.access.reloader import Reloader
-from vizd.config.environment import service_links, unknown_variables
+from vizd.config.environment import service_links
 from vizd.config.options import OPTIONS, Config, Option
 from vizd.config.start_checks import directory_warnings, receiver_severities, start_problem
 from vizd.config.unknown_options import unknown_option_hint
@@ -155,7 +155,7 @@ def _import_observer_factory(name: str) -> Any:
 
 def _report_check_and_exit(config: Config) -> NoReturn:
     """Print the result of ``--check`` for a configuration that could be read."""
-    for text in (*unknown_variables(os.environ, _VARIABLES), *config.warnings(), *directory_warnings(config)):
+    for text in (*config.warnings(), *directory_warnings(config)):
         print(f"vizd: warning: {text}", file=sys.stderr)  # noqa: T201
     problem = start_problem(config)
     if problem is not None:
@@ -229,8 +229,6 @@ def _log_variables() -> None:
     links = service_links(os.environ, _VARIABLES)
     if links:
         _logger.info("ignored {names}, which Kubernetes sets to the address of a Service", names=", ".join(links))
-    for text in unknown_variables(os.environ, _VARIABLES):
-        _logger.warn("{text}", text=text)
 
 
 def _has_pid_file_option(arguments: Sequence[str]) -> bool:

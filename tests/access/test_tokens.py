@@ -40,9 +40,9 @@ class Case(SynchronousTestCase):
         self.clock = Clock()
         self.path = Path(self.mktemp())
 
-    def file(self, content: bytes = b"<good>\n") -> TokenFile:
+    def file(self, content: bytes = b"<good>\n", *, outlasts_deletion: bool = False) -> TokenFile:
         self.path.write_bytes(with_tokens(content))
-        return TokenFile(self.path, self.clock.seconds)
+        return TokenFile(self.path, self.clock.seconds, outlasts_deletion=outlasts_deletion)
 
     def write(self, content: bytes) -> None:
         """Replace the file atomically."""
@@ -179,8 +179,23 @@ class ChangeTests(Case):
         # Earlier tests may have left threads that still open a file.
         self.assertLess(len(list(Path("/dev/fd").iterdir())), open_count + 10)
 
-    def test_the_same_error_is_logged_once_a_minute(self) -> None:
+    def test_a_file_that_stays_missing_revokes_its_tokens_until_it_is_back(self) -> None:
+        directory = Path(self.mktemp())
+        directory.mkdir()
+        self.path = directory / "tokens"
         tokens = self.file()
+        away = directory.rename(self.mktemp())
+        for _ in range(3):
+            self.assert_valid(tokens, "good")
+        self.assert_valid(tokens, but_not=("good",))
+        self.assertTrue(tokens.is_revoked(header_digest(bearer("good"))))
+        self.assertIn("is missing", tokens.problem() or "")
+        away.rename(directory)
+        self.assert_valid(tokens, "good")
+        self.assertIsNone(tokens.problem())
+
+    def test_the_same_error_is_logged_once_a_minute(self) -> None:
+        tokens = self.file(outlasts_deletion=True)
         self.path.unlink()
         with logged() as lines:
             for _ in range(int(LOG_EVERY_S) + 1):

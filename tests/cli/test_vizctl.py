@@ -717,6 +717,15 @@ class TokenTests(VizctlCase):
         self.options = both_ports(self.tokens)
         super().setUp()
 
+    def test_a_pipe_serves_all_requests_of_a_command(self) -> None:
+        # Each of these sends several requests.
+        for arguments in (("history", "--from", "-1m"), ("top", "--once"), ("incidents",)):
+            command = [VIZCTL, "--url", self.url, "--token-file", "/dev/stdin", *arguments]
+            done = subprocess.run(
+                command, input=self.tokens.read_text(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False
+            )
+            self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_simulate_uses_the_token_file_from_before_the_command(self) -> None:
         daemon = Daemon("--publish-token-file", str(self.tokens))
         self.addCleanup(daemon.kill)

@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.config.environment import is_service_link, mistyped_variables, service_links, unknown_variables
+from vizd.config.environment import is_service_link, service_links, unknown_variables
 from vizd.config.options import OPTIONS
 
 VARIABLES = [option.variable for option in OPTIONS]
@@ -29,19 +29,17 @@ KUBERNETES = {
 
 class UnknownVariables(SynchronousTestCase):
     def messages(self, **environment: str) -> list[str]:
-        return list(unknown_variables(environment, VARIABLES))
+        return [advice for _, advice in unknown_variables(environment, VARIABLES)]
 
     def test_the_nearest_variable_is_named(self) -> None:
-        for wrong, right in (
-            ("VIZD_TOKENFILE", "VIZD_TOKEN_FILE"),
-            ("VIZD_TOKENS_FILE", "VIZD_TOKEN_FILE"),
-            ("VIZD_TLS_CERTIFICATE", "VIZD_TLS_CERT"),
-            ("VIZD_DATADIR", "VIZD_DATA_DIR"),
+        for wrong, advice in (
+            ("VIZD_TOKENFILE", "use VIZD_TOKEN_FILE"),
+            ("VIZD_NOTIFY_FILES", "use VIZD_NOTIFY_FILE"),
+            ("VIZD_PROT", "use VIZD_PORT"),
+            ("VIZD_TLS_CERTIFICATE", "remove it, or use VIZD_TLS_CERT if you mean that"),
+            ("VIZD_Q", "remove it; twistd vizd --help lists all variables"),
         ):
-            self.assertEqual(self.messages(**{wrong: "1"}), [f"{wrong} has no effect: did you mean {right}?"])
-
-    def test_a_variable_without_a_similar_one_refers_to_the_help(self) -> None:
-        self.assertEqual(self.messages(VIZD_Q="1"), ["VIZD_Q has no effect: twistd vizd --help lists all variables"])
+            self.assertEqual(self.messages(**{wrong: "1"}), [advice])
 
     def test_variables_of_the_original_daemon_have_a_replacement(self) -> None:
         cors, address = self.messages(VIZD_LISTEN_ADDR="0.0.0.0:9090", VIZD_ENABLE_CORS="1")
@@ -52,17 +50,7 @@ class UnknownVariables(SynchronousTestCase):
     def test_options_other_programs_and_kubernetes_cause_no_message(self) -> None:
         self.assertEqual(self.messages(**dict.fromkeys(VARIABLES, "1"), VIZCTL_URL="x", PATH="/bin"), [])
         self.assertEqual(self.messages(**KUBERNETES), [])
-
-
-class MistypedVariables(SynchronousTestCase):
-    def test_a_typing_error_is_found_with_the_right_name(self) -> None:
-        meant = {"VIZD_TOKENFILE": "VIZD_TOKEN_FILE", "VIZD_NOTIFY_FILES": "VIZD_NOTIFY_FILE", "VIZD_PROT": "VIZD_PORT"}
-        self.assertEqual(mistyped_variables(dict.fromkeys(meant, "1"), VARIABLES), meant)
-
-    def test_empty_variables_and_those_of_other_programs_are_none(self) -> None:
-        names = ("TOKEN", "TLS_CA", "URL", "HOST", "REDIS_PASSWORD", "REDIS_HOST", "REDIS_PORT", "WS_URL")
-        environment = {f"VIZD_{name}": "1" for name in names} | KUBERNETES | {"VIZD_DATADIR": ""}
-        self.assertEqual(mistyped_variables(environment, VARIABLES), {})
+        self.assertEqual(self.messages(VIZD_DATADIR=""), [])
 
 
 class ServiceLinks(SynchronousTestCase):
@@ -79,4 +67,4 @@ class ServiceLinks(SynchronousTestCase):
             ("http://h:1", False),
             ("tcp://", False),
         ):
-            self.assertEqual(is_service_link(text), is_link, text)
+            self.assertEqual(is_service_link("VIZD_PORT", text), is_link, text)

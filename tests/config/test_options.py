@@ -208,6 +208,8 @@ class ConfigTests(SynchronousTestCase):
                     ({option.name: text}, {option.variable: "nonsense"}),
                 ):
                     others = {name: path for name, path in PROTECTED.items() if name != option.name}
+                    if option.name.startswith("keep-incidents"):
+                        others["incident-dir"] = "incidents"
                     config = Config.read(others | options, environment)
                     self.assertEqual(getattr(config, option.attribute), value, (options, environment))
 
@@ -272,6 +274,47 @@ class ConfigTests(SynchronousTestCase):
     def test_a_mistyped_variable_is_refused_with_the_right_name(self) -> None:
         error = self.assertRaises(ConfigError, Config.read, {}, {"VIZD_DATADIR": "data"})
         self.assertEqual(str(error), "VIZD_DATADIR is not a variable of the daemon: use VIZD_DATA_DIR")
+
+    def test_the_variables_of_other_programs_are_accepted_only_beside_the_setting_that_they_suggest(self) -> None:
+        redis = {"redis-url": "redis://h"}
+        for name, options in (
+            ("VIZD_TOKEN", PROTECTED),
+            ("VIZD_TLS_CA", PROTECTED),
+            ("VIZD_REDIS_HOST", redis),
+            ("VIZD_REDIS_PASSWORD", redis),
+        ):
+            Config.read(options, {name: "secret"})
+            error = self.assertRaises(ConfigError, Config.read, {}, {name: "secret"})
+            self.assertIn(f"{name} is not a variable", str(error))
+            self.assertNotIn("secret", str(error))
+
+    def test_only_a_port_can_be_the_address_of_a_service(self) -> None:
+        for name in "VIZD_REDIS_URL", "VIZD_REDIS_ADDRESS":
+            self.assertIn(name, str(self.assertRaises(ConfigError, Config.read, {}, {name: "tcp://redis:6379"})))
+
+    def test_a_pipe_is_refused_by_name_for_a_file_that_is_read_again(self) -> None:
+        pipe = self.mktemp()
+        os.mkfifo(pipe)
+        for name in "token-file", "publish-token-file", "operator-token-file", "notify-file", "tls-cert":
+            error = self.assertRaises(ConfigError, Config.read, {name: pipe}, {})
+            self.assertRegex(str(error), f"^--{name}: .* it is a pipe")
+
+
+class ArchiveTests(SynchronousTestCase):
+    def test_with_redis_the_archive_is_in_the_default_directory_unless_another_one_is_given(self) -> None:
+        options = {"redis-url": "redis://h", "default-data-dir": "/state", "keep-incidents-days": "90"}
+        self.assertEqual(Config.read(options, {}).archive_dir, Path("/state/incidents"))
+        self.assertEqual(Config.read(options | {"incident-dir": "/other"}, {}).archive_dir, Path("/other"))
+        self.assertIsNone(Config.read(options | {"keep-incidents-days": "0"}, {}).archive_dir)
+
+    def test_a_limit_without_an_archive_is_refused_unless_it_turns_the_archive_off(self) -> None:
+        for options, environment in (
+            ({"keep-incidents-days": "30"}, {}),
+            ({"redis-url": "redis://h"}, {"VIZD_KEEP_INCIDENTS_MB": "9"}),
+            ({"default-data-dir": "/state", "keep-incidents-mb": "9"}, {"VIZD_DATA_DIR": ""}),
+        ):
+            self.assertIn("add --incident-dir", str(self.assertRaises(ConfigError, Config.read, options, environment)))
+        Config.read({"keep-incidents-days": "0", "keep-incidents-mb": "9"}, {})
 
 
 class OriginTests(SynchronousTestCase):

@@ -60,13 +60,14 @@ class CheckCase(SynchronousTestCase):
             Path(name).write_text(token_named(name))
 
     def check(self, variables: Mapping[str, str], arguments: Sequence[str] = ("--check",)) -> str:
-        """Return all that the daemon prints, including its warnings."""
+        """Return all that the daemon prints, including its warnings, but not its list of receivers."""
         environment = {name: _FOLDERS.sub(str(self.folder), text) for name, text in variables.items()}
         output = io.StringIO()
         with mock.patch.dict(os.environ, environment, clear=True), redirect_stdout(output), redirect_stderr(output):
             local_arguments = [_FOLDERS.sub(str(self.folder), argument) for argument in arguments]
             ended = self.assertRaises(SystemExit, Options().parseOptions, local_arguments)
-        return output.getvalue() + (ended.code or "")
+        printed = re.sub(r"(?m)^vizd: --notify-file: .* has the severity .*\n", "", output.getvalue())
+        return printed + (ended.code or "")
 
 
 class CommandTests(CheckCase):

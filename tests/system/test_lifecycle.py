@@ -256,17 +256,13 @@ class StartTests(SynchronousTestCase):
         self.assertEqual((ended.returncode, ended.stderr), (0, ""))
         self.assertEqual(ended.stdout, "vizd: the configuration is valid\n")
 
-    def test_check_names_variables_without_effect_and_ignores_those_of_kubernetes(self) -> None:
-        ended = run_to_end("--check", VIZD_TOKEN="x", VIZD_PORT="tcp://10.96.0.7:9090")
-        self.assertEqual(ended.returncode, 0)
-        self.assertEqual(ended.stderr, "vizd: warning: VIZD_TOKEN has no effect: did you mean VIZD_TOKEN_FILE?\n")
+    def test_check_refuses_a_variable_without_effect(self) -> None:
+        self.assert_one_line("VIZD_AUTH_TOKEN is not a variable of the daemon", "--check", VIZD_AUTH_TOKEN="x")
 
-    def test_variables_without_effect_are_logged_once(self) -> None:
-        daemon = Daemon(VIZD_TOKEN="x", VIZD_SERVICE_HOST="10.96.0.7", VIZD_PORT="tcp://10.96.0.7:9090")
+    def test_a_port_that_kubernetes_has_set_is_logged_once(self) -> None:
+        daemon = Daemon(VIZD_SERVICE_HOST="10.96.0.7", VIZD_PORT="tcp://10.96.0.7:9090")
         self.addCleanup(daemon.kill)
         self.assertEqual(daemon.end(), 0)
-        [line] = [line for line in daemon.lines if "has no effect" in line]
-        self.assertRegex(line, r" warn  .* VIZD_TOKEN .*VIZD_TOKEN_FILE")
         [line] = [line for line in daemon.lines if "Kubernetes" in line]
         self.assertRegex(line, r" info  .* ignored VIZD_PORT,")
 

@@ -1,7 +1,6 @@
 """Read and check the certificates and private keys in PEM files, before a port is opened with them."""
 
 import re
-import stat
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -14,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes, Pub
 from cryptography.x509.oid import NameOID, PublicKeyAlgorithmOID
 from OpenSSL import SSL
 
-from vizd.util.text_file import decode_text, describe_read_error
+from vizd.util.text_file import decode_text, read_limited
 
 __all__ = [
     "certificates_pem",
@@ -250,14 +249,4 @@ def _read_pem(path: Path, advice: str) -> str:
     :param advice: what to use instead if the file cannot be read.
     :raises ValueError: the file cannot be read; the message contains the reason and ``advice``.
     """
-    try:
-        # Opening a pipe could block.
-        if not stat.S_ISREG(path.stat().st_mode):
-            raise ValueError("it is not a regular file")
-        with path.open("rb") as file:
-            content = file.read(MAX_PEM_BYTES + 1)
-    except (OSError, ValueError) as error:
-        raise ValueError(f"it can't be read ({describe_read_error(error)}); {advice}") from None
-    if len(content) > MAX_PEM_BYTES:
-        raise ValueError(f"it is over {MAX_PEM_BYTES} bytes long; {advice}")
-    return decode_text(content)
+    return decode_text(read_limited(path, MAX_PEM_BYTES, advice))

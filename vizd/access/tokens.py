@@ -4,7 +4,8 @@ The valid tokens are in a file, one in each line, which the ``Reloader`` reads a
 kept as digests, and error messages contain the number of a line instead of its text.
 
 A file can be read while it is half written. So a token is *revoked*, which ends its connections, only when the file has
-not listed it for ``REVOKE_AFTER_S``. A valid file applies to new requests at once. An invalid one adds no token.
+not listed it for ``REVOKE_AFTER_S``. A valid file applies to new requests at once. An invalid one adds no token, and
+a missing one lists none.
 
 A valid token is accepted however many invalid ones came from the same address: all clients behind a proxy have one
 address, and an attacker must not be able to lock out the others. The length of a token protects it against guessing.
@@ -15,7 +16,6 @@ import hmac
 import os
 import re
 import secrets
-import stat
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
@@ -26,7 +26,7 @@ from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.reloader import Reloadable
-from vizd.util.text_file import content_lines, decode_text, describe_read_error
+from vizd.util.text_file import content_lines, decode_text, describe_read_error, read_start
 
 __all__ = ["FailedTokens", "TokenFile", "TokenLine", "header_digest"]
 
@@ -105,13 +105,17 @@ class TokenFile(Reloadable):
     # A removed token has to stop working at once, as far as a person can tell. A check is a single system call.
     RELOAD_INTERVAL_S = 0.1
 
-    def __init__(self, path: Path, monotonic: Callable[[], float] = time.monotonic) -> None:
+    def __init__(
+        self, path: Path, monotonic: Callable[[], float] = time.monotonic, *, outlasts_deletion: bool = False
+    ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
+        :param outlasts_deletion: the tokens stay valid while the file is missing. Nodes would lose events otherwise.
         :raises ValueError: the file cannot be used; the message contains the reason and what to use instead.
         """
         super().__init__(path)
         self._monotonic = monotonic
+        self._outlasts_deletion = outlasts_deletion
         self._problem: str | None = None
         self._logged_s = 0.0
         self._file_stamp, self._content = self._read_file()
@@ -159,14 +163,24 @@ class TokenFile(Reloadable):
             if _stamp(self.path.stat()) != self._file_stamp:
                 self._read_again()
         except (OSError, ValueError) as error:
-            self._revoke_unlisted(listed=self.accepted)
-            self._report(f"is rejected, and the previous tokens stay valid: {describe_read_error(error)}")
+            self._process_failed_read(error)
             return
         self._revoke_unlisted(listed=self._content.names)
         if self._content.error is None:
             self._problem = None
         else:
             self._report(f"is rejected, and only previous tokens that it still lists stay valid: {self._content.error}")
+
+    def _process_failed_read(self, error: OSError | ValueError) -> None:
+        is_missing = isinstance(error, FileNotFoundError | NotADirectoryError)
+        if is_missing and not self._outlasts_deletion:
+            # The same file can come back, as when its directory was renamed.
+            self._file_stamp = ()
+            self._revoke_unlisted(listed=())
+            self._report("is missing, which revokes its tokens: restore it, or write a new one")
+        else:
+            self._revoke_unlisted(listed=self.accepted)
+            self._report(f"is rejected, and the previous tokens stay valid: {describe_read_error(error)}")
 
     def _read_again(self) -> None:
         self._file_stamp, self._content = self._read_file()
@@ -199,18 +213,13 @@ class TokenFile(Reloadable):
 
         :raises ValueError: the file cannot be read.
         """
-        content = None
         try:
-            with open(self.path, "rb", opener=_open_without_blocking) as file:
-                # The status is read first, so that a change during the read is found by the next check.
-                status = os.fstat(file.fileno())
-                if stat.S_ISREG(status.st_mode):
-                    content = file.read(MAX_FILE_BYTES + 1)
+            # The status is read first, so that a change during the read is found by the next check.
+            stamp = _stamp(self.path.stat())
         except (OSError, ValueError) as error:
             raise ValueError(f"it can't be read ({describe_read_error(error)}); {self.FILE_ADVICE}") from None
-        if content is None:
-            raise ValueError(f"it is not a regular file; {self.FILE_ADVICE}")
-        return _stamp(status), self._parse(content)
+        # The tokens at the start of a file that is too long stay valid, so its size is no error here.
+        return stamp, self._parse(read_start(self.path, MAX_FILE_BYTES + 1, self.FILE_ADVICE))
 
     def _parse(self, content: bytes) -> _Content:
         text = decode_text(content)
@@ -251,11 +260,6 @@ def header_digest(header: str | None) -> bytes:
 
 def _stamp(status: os.stat_result) -> _Stamp:
     return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
-
-
-def _open_without_blocking(path: str, flags: int) -> int:
-    """Open a file. If it is a pipe, do not wait for a writer."""
-    return os.open(path, flags | os.O_NONBLOCK)
 
 
 def _token_problem(token: str) -> str | None:

@@ -13,7 +13,8 @@ from urllib.parse import urlsplit
 import click
 from click.core import ParameterSource
 
-from vizd.cli.options import FILE_PATH, Command, CommonOptions
+from vizd.cli.credential_file import CREDENTIAL_FILE
+from vizd.cli.options import Command, CommonOptions
 from vizd.cli.running import exit_with_error
 from vizd.client.credentials import Token, first_token, tls_credentials
 from vizd.client.errors import DaemonError
@@ -48,7 +49,7 @@ with_force = click.option(
 )
 with_publish_token = click.option(
     "--publish-token-file",
-    type=FILE_PATH,
+    type=CREDENTIAL_FILE,
     metavar="FILE",
     help="file with the token for the gRPC port, if it is not the one in --token-file",
 )
@@ -58,11 +59,13 @@ def with_client_certificate(command: Command) -> Command:
     """Add the parameters ``tls_cert`` and ``tls_key`` to ``command``."""
     with_certificate = click.option(
         "--tls-cert",
-        type=FILE_PATH,
+        type=CREDENTIAL_FILE,
         metavar="FILE",
         help="PEM file with a client certificate, if the daemon requires one",
     )
-    with_key = click.option("--tls-key", type=FILE_PATH, metavar="FILE", help="PEM file with the key of --tls-cert")
+    with_key = click.option(
+        "--tls-key", type=CREDENTIAL_FILE, metavar="FILE", help="PEM file with the key of --tls-cert"
+    )
     return with_certificate(with_key(command))
 
 

@@ -13,16 +13,15 @@ from typing import Any
 
 import click
 
+from vizd.cli.credential_file import CREDENTIAL_FILE
 from vizd.client.api import Api
 from vizd.client.credentials import Token, first_token
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
 
-__all__ = ["FILE_PATH", "Command", "CommonOptions", "store_options", "with_common_options", "with_group_options"]
+__all__ = ["Command", "CommonOptions", "store_options", "with_common_options", "with_group_options"]
 
 DEFAULT_URL = "http://127.0.0.1:9090"
-FILE_PATH = click.Path(path_type=Path, dir_okay=False)
-"""The type of an option that names a file."""
 _VARIABLES = {"url": "VIZCTL_URL", "token_file": "VIZCTL_TOKEN_FILE", "ca": "VIZCTL_CA"}
 """The environment variable of each option that has one."""
 
@@ -113,14 +112,14 @@ def _add_options(command: Command, variables: Mapping[str, str]) -> Command:
         click.option("--url", metavar="URL", envvar=variables.get("url"), help=f"URL of the daemon  [{DEFAULT_URL}]"),
         click.option(
             "--token-file",
-            type=FILE_PATH,
+            type=CREDENTIAL_FILE,
             metavar="FILE",
             envvar=variables.get("token_file"),
             help="file with tokens; the first one is sent",
         ),
         click.option(
             "--ca",
-            type=FILE_PATH,
+            type=CREDENTIAL_FILE,
             metavar="FILE",
             envvar=variables.get("ca"),
             help="PEM file with the CA that signed the daemon's certificate",

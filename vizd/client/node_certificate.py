@@ -17,7 +17,7 @@ from vizd.access.certificates import (
     parse_key,
     standard_certificates,
 )
-from vizd.util.text_file import decode_text, describe_read_error
+from vizd.util.text_file import decode_text, read_limited
 
 __all__ = ["read_chain_and_key"]
 
@@ -53,13 +53,7 @@ def read_chain_and_key(cert: Path, key: Path) -> tuple[bytes, bytes]:
 def _read(path: Path) -> _File:
     """:raises ValueError: the file cannot be read, or is too long."""
     with _naming_file(path):
-        try:
-            with path.open("rb") as file:
-                content = file.read(MAX_FILE_BYTES + 1)
-        except OSError as error:
-            raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file in PEM format") from None
-        if len(content) > MAX_FILE_BYTES:
-            raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; use a file in PEM format")
+        content = read_limited(path, MAX_FILE_BYTES, "use a file in PEM format", allows_pipe=True)
     return _File(path, decode_text(content))
 
 

@@ -89,10 +89,7 @@ class Credentials:
         :raises ValueError: a file has become invalid since ``config`` was read; the message names it.
         """
         viewers = _read_tokens(config.token_file)
-        # If both ports use the same file, it is watched only once.
-        publishers = viewers
-        if config.publish_token_file != config.token_file:
-            publishers = _read_tokens(config.publish_token_file)
+        publishers = _read_tokens(config.publish_token_file, outlasts_deletion=True)
         grpc = None
         http = None
         certificates: list[Renewable] = []
@@ -140,7 +137,7 @@ class Credentials:
         files: dict[str, Reloadable] = {}
         if self.viewers is not None:
             files["--token-file"] = self.viewers
-        if self.publishers is not None and self.publishers is not self.viewers:
+        if self.publishers is not None:
             files["--publish-token-file"] = self.publishers
         if self.operators is not None:
             files["--operator-token-file"] = self.operators
@@ -152,11 +149,11 @@ class Credentials:
         return PublisherAccess(self.publishers, self.grpc)
 
 
-def _read_tokens(path: Path | None) -> TokenFile | None:
+def _read_tokens(path: Path | None, *, outlasts_deletion: bool = False) -> TokenFile | None:
     if path is None:
         return None
     with _errors_naming(path):
-        return TokenFile(path)
+        return TokenFile(path, outlasts_deletion=outlasts_deletion)
 
 
 def _read_operators(path: Path | None, viewers: TokenFile | None, publishers: TokenFile | None) -> OperatorFile | None:

@@ -1,8 +1,8 @@
 """Reads environment variables, and finds those that have the daemon's prefix ``VIZD_`` but are not its options.
 
 For a Service named ``vizd``, Kubernetes sets such variables in every pod. It calls them *service links*, and one
-even has the name of an option: ``VIZD_PORT=tcp://10.0.0.1:9090``. Other unknown variables are typing errors, or belong
-to other programs.
+even has the name of an option: ``VIZD_PORT=tcp://10.0.0.1:9090``. Any other unknown variable is an error, because
+the daemon would run without the setting that was meant, such as its store or its tokens.
 
 This module loads only the standard library, so that ``vizd.health_check`` starts fast.
 """
@@ -17,7 +17,6 @@ __all__ = [
     "has_comment",
     "is_quoted",
     "is_service_link",
-    "mistyped_variables",
     "rust_log_level",
     "service_links",
     "unknown_variables",
@@ -27,6 +26,8 @@ __all__ = [
 _PREFIX = "VIZD_"
 _SERVICE_LINK = re.compile(r"(tcp|udp|sctp)://\S+", re.IGNORECASE)
 """The value of a variable that Kubernetes has set to the address of a Service."""
+_LINK_VARIABLE = re.compile(r"VIZD_(\w+_)?PORT(_\d+_(TCP|UDP|SCTP))?")
+"""The names of the variables that get such a value."""
 _SERVICE_VARIABLE = re.compile(
     r"VIZD_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)_(PROTO|PORT|ADDR))"
 )
@@ -40,6 +41,8 @@ _REPLACEMENTS = {
     "VIZD_HTTP_PORT": "use VIZD_PORT",
     "VIZD_REDIS_HOST": "the host is a part of VIZD_REDIS_URL",
     "VIZD_REDIS_PASSWORD": "the password is a part of VIZD_REDIS_URL",
+    "VIZD_TOKEN": "write the token to the file of VIZD_TOKEN_FILE or VIZD_PUBLISH_TOKEN_FILE",
+    "VIZD_TLS_CA": "use VIZD_TLS_CLIENT_CA to require certificates of the nodes",
     "VIZD_CHECK": "use the option --check",
     "VIZD_DEMO": "use the option --demo",
 }
@@ -53,7 +56,7 @@ _RUST_LEVELS = {"trace": "debug", "debug": "debug", "info": "info", "warn": "war
 def variable_text(environment: Mapping[str, str], name: str) -> str | None:
     """Return the value of a variable without surrounding spaces; ``None`` if it is not set, empty or a service link."""
     text = environment.get(name, "").strip()
-    if not text or is_service_link(text):
+    if not text or is_service_link(name, text):
         return None
     return text
 
@@ -82,9 +85,9 @@ def rust_log_level(environment: Mapping[str, str]) -> str | None:
     return level
 
 
-def is_service_link(text: str) -> bool:
-    """Return whether the value of a variable is the address of a Service, as Kubernetes writes it."""
-    return _SERVICE_LINK.fullmatch(text.strip()) is not None
+def is_service_link(name: str, text: str) -> bool:
+    """Return whether a variable has the address of a Service, as Kubernetes names and writes it."""
+    return bool(_LINK_VARIABLE.fullmatch(name) and _SERVICE_LINK.fullmatch(text.strip()))
 
 
 def service_links(environment: Mapping[str, str], known: Iterable[str]) -> list[str]:
@@ -92,45 +95,28 @@ def service_links(environment: Mapping[str, str], known: Iterable[str]) -> list[
 
     :param known: the variables of all options.
     """
-    return [name for name in known if is_service_link(environment.get(name, ""))]
+    return [name for name in known if is_service_link(name, environment.get(name, ""))]
 
 
-def mistyped_variables(environment: Mapping[str, str], known: Collection[str]) -> dict[str, str]:
-    """Return the names that are typing errors, each with the right one. An empty variable counts as not set.
-
-    :param known: the variables of all options.
-    """
-    known_suffixes = [variable.removeprefix(_PREFIX) for variable in known]
-    meant_names = {}
-    for name in _unknown_names(environment, known):
-        meant_suffix = mistyped_name(name.removeprefix(_PREFIX), known_suffixes)
-        if meant_suffix is not None and variable_text(environment, name) is not None:
-            meant_names[name] = _PREFIX + meant_suffix
-    return meant_names
-
-
-def unknown_variables(environment: Mapping[str, str], known: Collection[str]) -> Iterator[str]:
-    """Yield a message for each variable that has no effect, with the one that was probably meant.
+def unknown_variables(environment: Mapping[str, str], known: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield each variable that is set and has no effect, with advice that names the one that was probably meant.
 
     :param known: the variables of all options.
     """
-    for name in _unknown_names(environment, known):
-        yield f"{name} has no effect: {_advice(name, known)}"
-
-
-def _unknown_names(environment: Mapping[str, str], known: Collection[str]) -> Iterator[str]:
     for name in sorted(environment):
-        is_of_kubernetes = _SERVICE_VARIABLE.fullmatch(name) or is_service_link(environment[name])
-        if name.startswith(_PREFIX) and name not in known and not is_of_kubernetes:
-            yield name
+        is_unknown = name.startswith(_PREFIX) and name not in known and not _SERVICE_VARIABLE.fullmatch(name)
+        if is_unknown and variable_text(environment, name) is not None:
+            yield name, _advice(name, known)
 
 
 def _advice(name: str, known: Collection[str]) -> str:
     if name in _REPLACEMENTS:
         return _REPLACEMENTS[name]
     # With their common prefix, all names would be similar.
+    suffix = name.removeprefix(_PREFIX)
     known_suffixes = [variable.removeprefix(_PREFIX) for variable in known]
-    similar = difflib.get_close_matches(name.removeprefix(_PREFIX), known_suffixes, n=1)
-    if similar:
-        return f"did you mean {_PREFIX}{similar[0]}?"
-    return "twistd vizd --help lists all variables"
+    if meant_suffix := mistyped_name(suffix, known_suffixes):
+        return f"use {_PREFIX}{meant_suffix}"
+    if similar := difflib.get_close_matches(suffix, known_suffixes, n=1):
+        return f"remove it, or use {_PREFIX}{similar[0]} if you mean that"
+    return "remove it; twistd vizd --help lists all variables"

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 from vizd.access.forwarded import Network, parse_network
 from vizd.access.hosts import WILDCARDS, Origin, join_address, parse_host, parse_origin
 from vizd.config import parsers
-from vizd.config.environment import has_comment, is_quoted, mistyped_variables, rust_log_level, variable_text
+from vizd.config.environment import has_comment, is_quoted, rust_log_level, unknown_variables, variable_text
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.watch.address import NodeAddress, parse_addresses
@@ -84,6 +84,10 @@ class Option:
             return self.parse(self.default)
         return None
 
+    def is_given(self, options: Mapping[str, Any], environment: Mapping[str, str]) -> bool:
+        """Return whether the command line or the variable has a value."""
+        return bool(options.get(self.name)) or variable_text(environment, self.variable) is not None
+
     def _parse_from(self, source: str, text: str) -> Any:
         try:
             return self.parse(text.strip())
@@ -147,12 +151,14 @@ OPTIONS = (
     Option(
         "default-data-dir",
         parsers.directory,
-        help="for service files: the --data-dir, unless --data-dir or --redis-url is given or VIZD_DATA_DIR is empty",
+        help="for service files: the --data-dir, unless that is given or VIZD_DATA_DIR is empty; with --redis-url, the"
+        " directory for the daemon's own files",
     ),
     Option(
         "incident-dir",
         parsers.directory,
-        help="directory for the archive of incidents; created if necessary [default: incidents/ in --data-dir]",
+        help="directory for the archive of incidents; created if necessary [default: incidents/ in --data-dir; with"
+        " --redis-url, in --default-data-dir]",
     ),
     Option(
         "keep-incidents-days",
@@ -387,6 +393,16 @@ class Config:
         return self.buffer_mb << 20
 
     @property
+    def archive_dir(self) -> Path | None:
+        """The directory of the archive; ``None``: the daemon has none."""
+        if self.keep_incidents_days == 0:
+            return None
+        if self.incident_dir is not None:
+            return self.incident_dir
+        parent = self.default_data_dir if self.redis_url else self.data_dir
+        return None if parent is None else parent / "incidents"
+
+    @property
     def thresholds(self) -> Thresholds:
         """All options that verdicts and rules use."""
         forget_after_ms = self.forget_after_hours * 3_600_000
@@ -400,9 +416,8 @@ class Config:
         :param environment: such as ``os.environ``. An empty variable counts as not set, as does one that Kubernetes
             has set to the address of a Service. An empty ``VIZD_DATA_DIR`` also turns ``--default-data-dir`` off.
         :param given: all texts of each option, in order. ``options`` has only the last one.
-        :raises ConfigError: a value is invalid, a variable is mistyped, or values can't be combined.
+        :raises ConfigError: a value is invalid, a variable is unknown, or values can't be combined.
         """
-        _check_variable_names(environment)
         rust_level = rust_log_level(environment)
         if rust_level is not None and variable_text(environment, "VIZD_LOG_LEVEL") is None:
             environment = {**environment, "VIZD_LOG_LEVEL": rust_level}
@@ -410,8 +425,10 @@ class Config:
         warnings = _add_repetitions(values, given or {})
         _fill_in_defaults(values, environment)
         config = cls(**values, demo=bool(options.get("demo")), reading_warnings=warnings)
+        _check_variable_names(config, environment)
         _check_ports(config)
         _check_storage(config)
+        _check_archive(config, [option for option in OPTIONS if option.is_given(options, environment)])
         _check_tls(config)
         _check_own_publishers(config)
         _check_access(config)
@@ -457,11 +474,21 @@ def _add_repetitions(values: dict[str, Any], given: _Given) -> tuple[str, ...]:
     return tuple(warnings)
 
 
-def _check_variable_names(environment: Mapping[str, str]) -> None:
-    """Refuse typing errors, because the daemon would run without the setting, such as its tokens or its store."""
-    meant_names = mistyped_variables(environment, [option.variable for option in OPTIONS])
-    if meant_names:
-        problems = (f"{typed} is not a variable of the daemon: use {meant}" for typed, meant in meant_names.items())
+def _check_variable_names(config: Config, environment: Mapping[str, str]) -> None:
+    """Refuse unknown variables, except for those of other programs beside a daemon that has the setting itself."""
+    of_other_programs: list[str] = []
+    if config.token_file or config.publish_token_file or config.operator_token_file or config.tls_client_ca:
+        # The Rust example reads them.
+        of_other_programs += ["VIZD_TOKEN", "VIZD_TLS_CA"]
+    if config.redis_url:
+        # A manifest of Kubernetes makes the URL from them.
+        of_other_programs += ["VIZD_REDIS_HOST", "VIZD_REDIS_PASSWORD"]
+    problems = [
+        f"{name} is not a variable of the daemon: {advice}"
+        for name, advice in unknown_variables(environment, [option.variable for option in OPTIONS])
+        if name not in of_other_programs
+    ]
+    if problems:
         raise ConfigError("; ".join(problems))
 
 
@@ -551,6 +578,17 @@ def _check_storage(config: Config) -> None:
             raise ConfigError(f"{option} is given, but --redis-url is not a rediss:// URL: use both, or neither")
     if (config.redis_cert is None) != (config.redis_key is None):
         raise ConfigError("only one of --redis-cert and --redis-key is given: use both, or neither")
+
+
+def _check_archive(config: Config, given_options: Sequence[Option]) -> None:
+    if config.archive_dir is not None or config.keep_incidents_days == 0:
+        return
+    for option in given_options:
+        if option.name in ("keep-incidents-days", "keep-incidents-mb"):
+            raise ConfigError(
+                f"--{option.name} ({option.variable}) is given, but the daemon has no archive of incidents:"
+                " add --incident-dir DIRECTORY, or remove the limit"
+            )
 
 
 def _check_tls(config: Config) -> None:

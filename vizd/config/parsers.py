@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from vizd.util.text_file import decode_text, describe_read_error
+from vizd.util.text_file import decode_text, describe_read_error, read_limited
 
 if TYPE_CHECKING:
     from vizd.diagnosis.findings.thresholds import Thresholds
@@ -153,13 +153,8 @@ def thresholds_file(name: str) -> "Thresholds":
     """Return the thresholds in a JSON file."""
     from vizd.diagnosis.findings.thresholds import parse_thresholds
 
-    try:
-        with _expand_home(name).open("rb") as file:
-            content = file.read(_MAX_THRESHOLDS_BYTES + 1)
-    except (OSError, ValueError) as error:
-        raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file of thresholds in JSON") from None
-    if len(content) > _MAX_THRESHOLDS_BYTES:
-        raise ValueError(f"it is over {_MAX_THRESHOLDS_BYTES} bytes long; use a file of thresholds in JSON")
+    advice = "use a file of thresholds in JSON"
+    content = read_limited(_expand_home(name), _MAX_THRESHOLDS_BYTES, advice, allows_pipe=True)
     return parse_thresholds(decode_text(content))
 
 

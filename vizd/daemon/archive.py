@@ -102,10 +102,8 @@ def create_opened_files(archive: Archive, parts: DaemonParts, reactor: IThreaded
 
 
 def _select_directory(config: Config) -> Directory | None:
-    path = config.incident_dir
-    if path is None and config.data_dir is not None:
-        path = config.data_dir / "incidents"
-    if path is None or config.keep_incidents_days == 0:
+    path = config.archive_dir
+    if path is None:
         return None
     if config.data_dir is not None and path.is_relative_to(config.data_dir):
         return Directory(path, min_free_bytes=space_of_log())

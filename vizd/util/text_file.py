@@ -1,9 +1,12 @@
 """Reads text files that users write, such as token files, in the encodings that editors and shells save them in."""
 
 import json
+import os
 import re
+import stat
+from pathlib import Path
 
-__all__ = ["commented_lines", "content_lines", "decode_text", "describe_read_error"]
+__all__ = ["commented_lines", "content_lines", "decode_text", "describe_read_error", "read_limited", "read_start"]
 
 _COMMENT = re.compile(r"(?<!\S)#[^\r\n]*")
 _LINE_END = re.compile(r"\r\n|\r|\n")
@@ -17,6 +20,41 @@ def describe_read_error(error: OSError | ValueError) -> str:
     if isinstance(error, OSError) and error.strerror:
         return error.strerror
     return str(error)
+
+
+def read_limited(path: Path, max_bytes: int, advice: str, *, allows_pipe: bool = False) -> bytes:
+    """Return the content of a file. The arguments are those of ``read_start``.
+
+    :raises ValueError: as there, or the file has more than ``max_bytes``.
+    """
+    content = read_start(path, max_bytes + 1, advice, allows_pipe=allows_pipe)
+    if len(content) > max_bytes:
+        raise ValueError(f"it is over {max_bytes} bytes long; {advice}")
+    return content
+
+
+def read_start(path: Path, size_bytes: int, advice: str, *, allows_pipe: bool = False) -> bytes:
+    """Return at most the first ``size_bytes`` of a file.
+
+    :param advice: what to use instead, for an error.
+    :param allows_pipe: the file is read only once, and the caller can wait for a writer.
+    :raises ValueError: the file can't be read. The text has the reason and ``advice``, but not the path.
+    """
+
+    def open_file(name: str, flags: int) -> int:
+        # Opening a pipe would wait for a writer.
+        return os.open(name, flags if allows_pipe else flags | os.O_NONBLOCK)
+
+    try:
+        with open(path, "rb", opener=open_file) as file:
+            mode = os.fstat(file.fileno()).st_mode
+            if allows_pipe or stat.S_ISREG(mode):
+                return file.read(size_bytes)
+    except (OSError, ValueError) as error:
+        raise ValueError(f"it can't be read ({describe_read_error(error)}); {advice}") from None
+    if stat.S_ISFIFO(mode):
+        raise ValueError(f"it is a pipe and not a regular file, so it can't be read again; {advice}")
+    raise ValueError(f"it is not a regular file; {advice}")
 
 
 def decode_text(content: bytes) -> str:

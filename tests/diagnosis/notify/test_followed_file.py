@@ -1,5 +1,6 @@
 """A notifier whose file of receivers changes, in simulated time."""
 
+import os
 from pathlib import Path
 
 from twisted.internet.defer import Deferred, ensureDeferred
@@ -108,11 +109,11 @@ class FileTests(SynchronousTestCase):
 
     def test_a_file_that_only_the_start_could_read_is_no_problem_until_it_changes(self) -> None:
         file = ReceiversFile(self.path, cluster_name="", file_number=0)
-        self.patch(Path, "open", refuse)
+        self.patch(os, "open", refuse)
         for _ in range(3):
             file.reload()
         self.assertIsNone(file.problem())
-        with open(self.path, "a") as stream:  # noqa: PTH123 -- ``Path.open`` is refused
+        with self.path.open("a") as stream:
             stream.write("\n")
         for _ in range(2):
             file.reload()

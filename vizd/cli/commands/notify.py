@@ -31,7 +31,7 @@ def notify_test(options: CommonOptions, file: str) -> None:
     from vizd.diagnosis.notify.receivers_file import read_receivers
 
     try:
-        receivers = read_receivers(Path(file))
+        receivers = read_receivers(Path(file), allows_pipe=True)
     except ValueError as error:
         # The message does not quote the argument, in case the user has passed a URL with a secret instead of a file.
         exit_with_error(f"FILE is wrong: {error}")

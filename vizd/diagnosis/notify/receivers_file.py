@@ -8,7 +8,7 @@ from vizd.diagnosis.notify.line_checks import check_line
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_line import split_line
 from vizd.diagnosis.notify.stake import level_of
-from vizd.util.text_file import commented_lines, decode_text
+from vizd.util.text_file import commented_lines, decode_text, read_limited
 
 __all__ = [
     "join_receivers",
@@ -49,29 +49,23 @@ def join_receivers(files: Iterable[Sequence[Receiver]], default_severity: str) -
     return list(joined.values())
 
 
-def read_receivers(path: Path, cluster_name: str = "", file_number: int = 0) -> list[Receiver]:
+def read_receivers(
+    path: Path, cluster_name: str = "", file_number: int = 0, *, allows_pipe: bool = False
+) -> list[Receiver]:
     """Return the receivers of a file, with their plugins loaded.
 
     This also takes over the logging of Apprise, which would show the URLs.
 
+    :param allows_pipe: the caller does not read the file again, as a daemon does.
     :raises ValueError: the file can't be used. The text has no part of a URL.
     """
     watch_libraries()
-    return parse_receivers(read_content(path), cluster_name, file_number)
+    return parse_receivers(read_content(path, allows_pipe=allows_pipe), cluster_name, file_number)
 
 
-def read_content(path: Path) -> bytes:
+def read_content(path: Path, *, allows_pipe: bool = False) -> bytes:
     """Return the content of a file of receivers. Raise ``ValueError`` if it can't be read, or is too long."""
-    try:
-        with path.open("rb") as file:
-            content = file.read(_MAX_FILE_BYTES + 1)
-    except (OSError, ValueError) as error:
-        # A name with a zero byte raises ValueError, which has no ``strerror``.
-        reason = getattr(error, "strerror", None) or "invalid name"
-        raise ValueError(f"it can't be read ({reason}); use a file with one URL in each line") from None
-    if len(content) > _MAX_FILE_BYTES:
-        raise ValueError(f"it is over {_MAX_FILE_BYTES} bytes long; use a file with one URL in each line")
-    return content
+    return read_limited(path, _MAX_FILE_BYTES, "use a file with one URL in each line", allows_pipe=allows_pipe)
 
 
 def parse_receivers(content: bytes, cluster_name: str, file_number: int) -> list[Receiver]:
