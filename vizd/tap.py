@@ -21,7 +21,8 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.access.reloader import Reloader
 from vizd.config.environment import service_links
-from vizd.config.options import OPTIONS, Config, Option
+from vizd.config.option import Option
+from vizd.config.options import OPTIONS, Config
 from vizd.config.start_checks import directory_warnings, receiver_severities, start_problem
 from vizd.config.unknown_options import unknown_option_hint
 from vizd.daemon.garbage_collection import GarbageCollection

@@ -7,7 +7,8 @@ from unittest import mock
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.config.options import Config, ConfigError
+from vizd.config.option import ConfigError
+from vizd.config.options import Config
 from vizd.diagnosis.notify.receivers_file import read_all_receivers
 from vizd.tap import Options
 

@@ -10,8 +10,9 @@ from twisted.trial.unittest import SynchronousTestCase, TestCase
 
 from tests.support.certificates import Authority
 from tests.support.search import examples, given
-from vizd.config import options as options_module
-from vizd.config.options import OPTIONS, Config, ConfigError
+from vizd.config import defaults
+from vizd.config.option import ConfigError
+from vizd.config.options import OPTIONS, Config
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.tap import Options
@@ -260,7 +261,7 @@ class ConfigTests(SynchronousTestCase):
 
     def test_the_default_interface_is_loopback_with_ipv6_if_the_machine_has_it(self) -> None:
         for has_ipv6, right in ((True, ("127.0.0.1", "::1")), (False, ("127.0.0.1",))):
-            self.patch(options_module, "has_ipv6_loopback", lambda has_ipv6=has_ipv6: has_ipv6)
+            self.patch(defaults, "has_ipv6_loopback", lambda has_ipv6=has_ipv6: has_ipv6)
             for options in ({}, {"interface": "localhost"}):
                 config = Config.read(options, {})
                 self.assertEqual((config.interface, config.grpc_interface), (right, right))

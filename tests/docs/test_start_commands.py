@@ -56,6 +56,7 @@ class CheckCase(SynchronousTestCase):
         shutil.copy(authority.path, "redis-ca.pem")
         shutil.copy(NODE_CRASH, "incident.vizd")
         Path("receivers.txt").write_text("json://127.0.0.1:1/")
+        Path("operator-tokens").write_text(f"{token_named('operator')} Ana")
         for name in ("tokens", "publish-tokens"):
             Path(name).write_text(token_named(name))
 

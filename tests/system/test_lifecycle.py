@@ -15,7 +15,8 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.daemon import TWISTD, Daemon, close_of, hear, hear_events, run_to_end
 from vizd import __version__
-from vizd.config.options import OPTIONS, has_ipv6_loopback
+from vizd.config.defaults import has_ipv6_loopback
+from vizd.config.options import OPTIONS
 
 
 def some(count: int, first: int = 0) -> list[dict]:

@@ -7,7 +7,8 @@ from twisted.logger import Logger
 from vizd.access.hosts import join_address
 from vizd.actions.all_actions import Actions
 from vizd.coalescer import Coalescer
-from vizd.config.options import Config, has_ipv6_loopback
+from vizd.config.defaults import has_ipv6_loopback
+from vizd.config.options import Config
 from vizd.daemon.cluster_queries import ClusterQueries
 from vizd.daemon.context import Context
 from vizd.daemon.file_limits import SELECT_CONNECTIONS, uses_select
