@@ -34,8 +34,10 @@ from vizd.stream.history import log_from_ms
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
 
-__all__ = ["INCOMPLETE", "STALE", "DaemonParts", "incomplete_fields"]
+__all__ = ["INCOMPLETE", "STALE", "DaemonParts", "TimeRange", "incomplete_fields"]
 
+TimeRange = tuple[int | None, int | None]
+"""A start and an end; ``None`` leaves it open."""
 STALE = {"stale": schema_of(Stale, "only while the daemon stores no new events")}
 """The schema of ``DaemonParts.stale_field``, for each answer that is made from the folds."""
 INCOMPLETE = TRUNCATED | {"complete_from_ms": timestamp("only with `truncated`: data before this time is missing")}
@@ -120,9 +122,20 @@ class DaemonParts(StreamParts):
         fields: dict[str, Any] = {"lost": lost} if lost else {}
         if self.coverage.is_truncated_since(from_ms):
             fields["truncated"] = True
-        return fields | self.unrecorded_field(from_ms, to_ms)
+        return fields | self._unrecorded_field(from_ms, to_ms)
 
-    def unrecorded_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
+    def unknown_time_fields(self, described: TimeRange | None, requested: TimeRange = (None, None)) -> dict[str, Any]:
+        """Return the field ``outside`` of an answer from the folds, or else ``unrecorded``, if it applies.
+
+        :param described: the time that the answer is about; ``None``: only the present.
+        :param requested: ``from`` and ``to`` of the request.
+        """
+        outside_field = self.outside_field(*requested)
+        if outside_field or described is None:
+            return outside_field
+        return self._unrecorded_field(*described)
+
+    def _unrecorded_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
         """Return the field ``unrecorded`` of an answer that is made from the log, or no field if it would be empty."""
         times = self.unrecorded(from_ms, to_ms)
         return {"unrecorded": times} if times else {}

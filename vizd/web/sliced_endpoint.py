@@ -9,7 +9,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 from vizd.eventlog.window import Position
 from vizd.eventlog.zstd import compress, decompress
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import DaemonParts
+from vizd.web.parts import DaemonParts, TimeRange
 from vizd.web.query import AT, FROM, TO, Query
 from vizd.web.read_slots import ReadSlots, SharedReads
 from vizd.web.responses import PacedResponse, with_fields, write_slices
@@ -40,17 +40,15 @@ class SlicedEndpoint(PacedEndpoint[DaemonParts]):
 
     def unknown_time_fields(self, query: Query) -> dict[str, Any]:
         """Return the field ``outside``, or else ``unrecorded``, if it applies."""
-        if FROM in self.operation.parameters:
-            outside_field = self.parts.outside_field(*query.range_ms())
-            if outside_field:
-                return outside_field
-        described_range = self.described_range(query)
-        return {} if described_range is None else self.parts.unrecorded_field(*described_range)
+        return self.parts.unknown_time_fields(self.described_range(query), self._requested_range(query))
 
-    def described_range(self, query: Query) -> tuple[int | None, int | None] | None:
+    def _requested_range(self, query: Query) -> TimeRange:
+        return query.range_ms() if FROM in self.operation.parameters else (None, None)
+
+    def described_range(self, query: Query) -> TimeRange | None:
         """Return the start and the end of the time that an answer is about; ``None``: only the present."""
         has_range = FROM in self.operation.parameters
-        from_ms, to_ms = query.range_ms() if has_range else (None, None)
+        from_ms, to_ms = self._requested_range(query)
         at_ms = query[AT] if AT in self.operation.parameters else None
         if at_ms is None:
             return (from_ms, to_ms) if has_range else None

@@ -133,7 +133,7 @@ class ShardsEndpoint(PacedEndpoint[DaemonParts]):
             storage = await self._past.read(at_ms, partial(self._read_span, from_ms, at_ms, Urgency.PAST))
         fields = self.parts.stale_field() | incomplete_fields(at_ms, self.parts.status_history.complete_from_ms)
         if not is_present:
-            fields |= self.parts.unrecorded_field(at_ms, at_ms)
+            fields |= self.parts.unknown_time_fields(described=(at_ms, at_ms))
         slices = with_fields(fields, self._slices(storage, oldest_ms, at_ms, shards))
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         await write_slices(paced, slices)

@@ -265,7 +265,7 @@ class StateEndpoint(PacedEndpoint[DaemonParts]):
         slices = _state_slices(view, at_ms, position_text, event_filter, statuses, is_truncated=is_truncated)
         fields = self.parts.stale_field()
         if at_ms == self.query(request)[AT]:
-            fields |= self.parts.unrecorded_field(at_ms, at_ms)
+            fields |= self.parts.unknown_time_fields(described=(at_ms, at_ms))
         slices = with_fields(fields, slices)
         await write_slices(paced, slices)
 

@@ -173,8 +173,8 @@ class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
             wanted = Filter.of(["Wal"], query[_NODES], [] if shard is None else [shard])
         except ValueError as why:
             raise InvalidParameter(str(why)) from None
-        unknown_time_fields = self.parts.outside_field(from_ms, to_ms) or self.parts.unrecorded_field(from_ms, to_ms)
-        fields = self.parts.stale_field() | unknown_time_fields
+        requested = from_ms, to_ms
+        fields = self.parts.stale_field() | self.parts.unknown_time_fields(described=requested, requested=requested)
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, steps, wanted, fields))
         return NOT_DONE_YET
