@@ -21,6 +21,7 @@ from bench.harness.daemon import Daemon, cpu_s, rss_bytes
 from bench.harness.figures import MIB, Spread, spread
 from bench.speed.servers import daemon, reference
 from bench.speed.table import Row
+from tests.support.processes.vizctl import VIZCTL
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -61,7 +62,7 @@ def temporary_daemon() -> Iterator[Daemon]:
 @contextmanager
 def _quiet_cluster(port: int) -> Iterator[None]:
     """Simulate a cluster on the cores of clients. Its nodes send only the events that real nodes send today."""
-    command = [sys.executable, "-m", "vizd.sim", f"--grpc=127.0.0.1:{port}", "--seed=1"]
+    command = [VIZCTL, "simulate", f"--grpc=127.0.0.1:{port}", "--seed=1"]
     command += [f"--nodes={NODES}", f"--rate={EVENTS_PER_S}", "--as-of-today"]
     with on(CLIENTS):
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

@@ -26,6 +26,7 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 from bench.harness.daemon import Daemon, rss_bytes
 from bench.harness.figures import MIB
 from tests.support.log_lines import unexplained
+from tests.support.processes.vizctl import VIZCTL
 from vizd.sim.scenarios import SCENARIOS
 
 __all__ = ["main", "slope_mib_per_h"]
@@ -83,7 +84,7 @@ class Soak:
         names = sorted(name for name, scenario in SCENARIOS.items() if scenario.min_nodes <= NODES)
         while True:
             cluster = await asyncio.create_subprocess_exec(
-                sys.executable, "-m", "vizd.sim", "--grpc", f"127.0.0.1:{self.daemon.grpc_port}",
+                VIZCTL, "simulate", "--grpc", f"127.0.0.1:{self.daemon.grpc_port}",
                 "--nodes", str(NODES), "--rate", str(self.rate), "--scenario", self.choose.choice(names),
                 "--token-file", str(self.publish_token_file),
                 stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.DEVNULL,

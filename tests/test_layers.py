@@ -71,13 +71,10 @@ ALLOWED_PACKAGES = {
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
             "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
-            "util.name_hints", "util.printable", "util.time_units", "util.waiting_write"),
+            "diagnosis.verdicts.phrases", "util.name_hints", "util.printable", "util.time_units", "util.waiting_write"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
-
-ENTRY_POINT = "vizd.sim.__main__"
-"""Runs a command of ``vizctl``. No module imports it."""
 
 ALLOWED_DEPENDENCIES = {
     "wire": ("google.protobuf",),
@@ -250,7 +247,7 @@ class ImportGraph(TestCase):
             permitted = [f"vizd.{package.replace('/', '.')}", *(f"vizd.{each}" for each in allowed)]
             for path in modules(package):
                 for name in imports(path):
-                    if name != "vizd" and is_within(name, "vizd") and name_of(path) != ENTRY_POINT:
+                    if name != "vizd" and is_within(name, "vizd"):
                         self.assertTrue(any(is_within(name, each) for each in permitted), f"{name_of(path)}: {name}")
 
     def test_a_package_imports_only_allowed_dependencies(self) -> None:

@@ -3,7 +3,6 @@
 import asyncio
 import json
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,6 +12,7 @@ import websockets
 from bench.durability.writing import RATE
 from bench.harness.daemon import Daemon
 from bench.harness.figures import Spread, spread
+from tests.support.processes.vizctl import VIZCTL
 
 __all__ = ["late_with"]
 
@@ -37,7 +37,7 @@ def _measure(seconds: float, directory: Path, *options: str) -> tuple[Spread, Sp
     """Return the lateness and the excess length of the windows of a daemon with these options, in milliseconds."""
     daemon = Daemon(directory, *options)
     cluster = subprocess.Popen(
-        [sys.executable, "-m", "vizd.sim", "--grpc", f"127.0.0.1:{daemon.grpc_port}", "--rate", str(RATE)],
+        [VIZCTL, "simulate", "--grpc", f"127.0.0.1:{daemon.grpc_port}", "--rate", str(RATE)],
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
     try:

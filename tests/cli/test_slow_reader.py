@@ -168,10 +168,6 @@ class ResumedHistoryTests(VizctlCase):
         items, _ = self.history([[batch(100, 1)], [gap(150, END_MS), totals(0) | {"outside": OUTSIDE}]])
         self.assertEqual(items, [event(1), gap(150, END_MS), totals(1)])
 
-    def test_a_rest_that_a_restart_has_lost_is_a_gap(self) -> None:
-        items, _ = self.history([[batch(100, 1)], [totals(0) | {"outside": OUTSIDE}]])
-        self.assertEqual(items, [event(1), gap(150, END_MS, "restart"), totals(1)])
-
     def test_a_request_that_returns_nothing_is_not_repeated(self) -> None:
         items, queries = self.history([[batch(100, 1)], []], status=1)
         self.assertEqual((items, len(queries)), ([event(1)], 2))

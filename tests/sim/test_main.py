@@ -1,4 +1,4 @@
-"""``python -m vizd.sim`` in a process of its own."""
+"""``vizctl simulate`` in a process of its own."""
 
 import json
 import os
@@ -14,6 +14,7 @@ from tests.support.ports import reserved_port
 from tests.support.processes.child import Child
 from tests.support.processes.signals import signal_other_thread
 from tests.support.processes.simulator import run_simulator
+from tests.support.processes.vizctl import VIZCTL
 from tests.support.tcp_proxy import Proxy
 from vizd.cli.commands.run_simulation import create_cluster
 from vizd.sim.model.real_nodes.reporting import node_number
@@ -22,7 +23,7 @@ from vizd.sim.runner import wall_ms
 from vizd.sim.scenarios import SCENARIOS, possible_scenarios
 from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
 
-COMMAND = [sys.executable, "-m", "vizd.sim"]
+COMMAND = [VIZCTL, "simulate"]
 # The process has to find this package, also when trial runs in its own directory.
 ENVIRONMENT = os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path)), "GRPC_VERBOSITY": "ERROR"}
 
@@ -129,7 +130,7 @@ class CommandTests(PeerTestCase):
             (["--token-file", "absent"], "cannot read 'absent'"),
             (["--tls-cert", "absent"], "--tls-cert and --tls-key need --ca"),
             (["--ca", "absent"], "'absent' is not a PEM file"),
-            (["--url", "http://192.0.2.1:9090"], "give the gRPC port of that daemon as --grpc HOST:PORT"),
+            (["--url", "http://192.0.2.1:9090"], "give it as --grpc HOST:PORT"),
             (["--colour"], "no such option '--colour'"),
         ):
             ended = run_simulator(*options)

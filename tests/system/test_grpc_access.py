@@ -3,7 +3,6 @@
 import json
 import ssl
 import subprocess
-import sys
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -16,6 +15,7 @@ from tests.support.certificates import Authority
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment, run_to_end
+from tests.support.processes.vizctl import VIZCTL
 from vizd.client.credentials import tls_credentials
 
 VIEWING, PUBLISHING = "viewing-token-0123456789", "publishing-token-0123456789"
@@ -56,7 +56,7 @@ class AccessTests(SynchronousTestCase):
         """Run a simulation until ``until`` is true of the stats. Return its exit status and its output."""
         options = ("--grpc", f"127.0.0.1:{daemon.grpc_port}", "--token-file", str(token_file), "--nodes", "3")
         with Child(
-            [sys.executable, "-m", "vizd.sim", *options, "--ca", str(self.authority.path)],
+            [VIZCTL, "simulate", *options, "--ca", str(self.authority.path)],
             env=environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         ) as process:  # fmt: skip
             try:

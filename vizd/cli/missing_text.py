@@ -6,6 +6,7 @@ from typing import Any
 from vizd.cli.text import quantity_text
 from vizd.cli.times import with_span
 from vizd.client.timestamps import time_text
+from vizd.diagnosis.verdicts.phrases import joined
 
 __all__ = ["lost_text", "unrecorded_text"]
 
@@ -20,7 +21,7 @@ def unrecorded_text(periods: Sequence[Mapping[str, int]]) -> str:
     texts = [_period_text(period) for period in named]
     if len(periods) > _MAX_NAMED:
         texts.append(f"in {quantity_text(len(periods) - _MAX_NAMED, 'further period')}")
-    return f"the daemon has no record of the time {_joined(texts)}, so what happened then may be missing"
+    return f"the daemon has no record of the time {joined(texts)}, so what happened then may be missing"
 
 
 def _period_text(period: Mapping[str, int]) -> str:
@@ -39,9 +40,4 @@ def lost_text(losses: Sequence[Mapping[str, Any]], name_of: Callable[[int], str]
     from_ms = min(loss["from_ms"] for loss in losses)
     to_ms = max(loss["to_ms"] for loss in losses)
     noticed = with_span("noticed", from_ms, to_ms)
-    return f"lost on the way to the daemon, of any type or shard: {_joined(texts)} ({noticed})"
-
-
-def _joined(texts: Sequence[str]) -> str:
-    *first, last = texts
-    return f"{', '.join(first)} and {last}" if first else last
+    return f"lost on the way to the daemon, of any type or shard: {joined(texts)} ({noticed})"

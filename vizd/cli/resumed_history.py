@@ -94,10 +94,8 @@ async def _remaining_items(
                 next_from = item["window_start"]
             else:
                 yield item
-    # A daemon of version 1.5 reports no gap for what it has lost in a restart.
-    if totals.pop("outside", None) and progress.reached_ms < to_ms:
-        times = {"from_ms": progress.reached_ms, "to_ms": to_ms}
-        yield {"gap": times | {"windows": None, "events": None, "reason": "restart"}}
+    # It is about the rest of the range, for which the answer has had a gap.
+    totals.pop("outside", None)
     next_from = next_from or totals["next_from"]
     # The earlier answers were cut off before their totals, and this one may reach beyond the limit.
     whole_range = await read_totals(api, progress.from_ms, next_from or to_ms, filter_lists["nodes"])

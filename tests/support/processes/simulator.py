@@ -12,13 +12,13 @@ __all__ = ["Cluster", "run_simulator"]
 
 
 class Cluster:
-    """A process of ``python -m vizd.sim`` that runs until ``stop``. The seed is always the same."""
+    """A process of ``vizctl simulate`` that runs until ``stop``. The seed is always the same."""
 
     def __init__(self, grpc_port: int, *options: str) -> None:
         """:param options: additional options, such as ``--scenario=node-crash``."""
         with Path(os.devnull).open("wb") as nowhere:
             self._process = PreloadedProcess(
-                "vizd.sim", f"--grpc=127.0.0.1:{grpc_port}", "--seed=1", *options, cwd=str(Path.cwd()),
+                "vizctl", "simulate", f"--grpc=127.0.0.1:{grpc_port}", "--seed=1", *options, cwd=str(Path.cwd()),
                 environment=environment(), stdout=nowhere.fileno(), stderr=nowhere.fileno(),
             )  # fmt: skip
 
@@ -29,4 +29,4 @@ class Cluster:
 
 
 def run_simulator(*options: str) -> "subprocess.CompletedProcess[str]":
-    return preloaded.run("vizd.sim", *options, environment=os.environ, timeout=TIMEOUT_S)
+    return preloaded.run("vizctl", "simulate", *options, environment=os.environ, timeout=TIMEOUT_S)

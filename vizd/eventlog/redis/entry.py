@@ -39,8 +39,7 @@ class _Packed(msgspec.Struct, array_like=True):
 
     :ivar facet_indexes: for each event, the index of its facet in ``facets``.
     :ivar text: the JSON of all events, separated by commas.
-    :ivar silences: the content of the marks about silences. They are not among the marks, where the first versions
-        would report them as refused processes. All versions ignore an additional field.
+    :ivar silences: only in entries of 2.0.0 and earlier: their marks about silences, which are not among ``marks``.
     :ivar requests: the encoded requests of operators.
     """
 
@@ -110,11 +109,10 @@ def pack_draft(draft: WindowDraft) -> bytes:
     # The lookups also fill ``table.facets``.
     facet_indexes = [table[facet] for facet in draft.facets]
     content = _Packed(
-        marks=[mark for mark in draft.marks if mark.silence is None],
+        marks=list(draft.marks),
         facets=[facet.to_row() for facet in table.facets],
         facet_indexes=facet_indexes,
         text=b",".join(draft.fragments),
-        silences=[mark.silence for mark in draft.marks if mark.silence is not None],
         requests=encode_requests(draft.requests),
     )
     counts = count_by_type(Counter(draft.facets).items())
