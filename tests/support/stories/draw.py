@@ -47,7 +47,7 @@ def draw_story(seed: int) -> Story:
         story = replace(story, idle=(_span_near_fault(rng, story, lengths_s=(20, 60, 200)),))
     if rng.random() < 0.3:
         story = _with_downtime(rng, story)
-    return story
+    return replace(story, has_seeds=rng.random() < 0.5)
 
 
 def _about(rng: Random, *choices_s: float) -> float:

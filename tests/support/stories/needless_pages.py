@@ -21,6 +21,8 @@ _RECONNECT_S = 10
 _MIN_FLUSH_S = 30
 """No flush is overdue sooner."""
 _LATE_STOP_S = 20
+_BLOCKED_S = 12
+_BLOCKING = (Kind.FREEZE, Kind.HANGING_DISK, Kind.PARTITION)
 _STEP_S = 0.5
 _CERTAIN_STOP = re.compile(r"\d shards? takes? no writes")
 
@@ -68,7 +70,9 @@ def _is_current(story: Story, reason: _Reason, at_s: float) -> bool:
 
 def _may_ring(story: Story, reason: _Reason, at_s: float) -> bool:
     """Return whether a reason is current, is not silenced, and was not over when its silence ended."""
-    if not _is_current(story, reason, at_s) or story.is_silenced(at_s, reason.nodes):
+    # The request for a silence is stored within a step.
+    is_silenced = story.is_silenced(at_s, reason.nodes) and story.is_silenced(at_s - _STEP_S, reason.nodes)
+    if is_silenced or not _is_current(story, reason, at_s):
         return False
     from_s, to_s = reason.span
     seen_s = to_s + _REPAIR_SEEN_S
@@ -102,12 +106,24 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
     cause_by_fault = [(fault, _reasons_of(story, fault)) for fault in story.faults]
     causes = [cause for _, cause in cause_by_fault]
     for outage in _worsenings(story, outcome):
-        recent = [cause for fault, cause in cause_by_fault if 0 <= outage.from_s - fault.at_s <= _TOGETHER_S]
+        # If the outage rings through a silence, its fault rings again when it outlasts that silence.
+        unsilenced = [(fault, cause) for fault, cause in cause_by_fault if not _is_only_silenced_by_node(story, fault)]
+        recent = [cause for fault, cause in unsilenced if 0 <= outage.from_s - fault.at_s <= _TOGETHER_S]
         for cause in recent:
             cause.append(_Reason(outage))
         if not recent:
             causes.append([_Reason(outage)])
+    # A leader of NoriKV waits for all its followers. So if the clients stop when a replica fails, that may be an outage.
+    for fault in story.faults:
+        idle_spans = [idle for idle in story.idle if abs(idle.from_s - fault.at_s) <= _BLOCKED_S]
+        if fault.kind in _BLOCKING:
+            causes += [[_Reason(idle)] for idle in idle_spans]
     return [cause for cause in causes if cause]
+
+
+def _is_only_silenced_by_node(story: Story, fault: Fault) -> bool:
+    at_s = fault.at_s + _TOGETHER_S
+    return not story.is_silenced(at_s) and any(story.is_silenced(at_s, frozenset({node})) for node in fault.nodes)
 
 
 def _reasons_of(story: Story, fault: Fault) -> _Cause:

@@ -68,6 +68,7 @@ class _Player(Simulation):
         self._stopped_since_s: dict[int, float] = {}
         self._planned_stops: set[int] = set()
 
+        self._parts.membership.swim.has_seeds = story.has_seeds
         self._parts.schedule_repeatedly(first_ms=1_000, every_ms=1_000, act=report_probes_and_counters)
         for silence in story.silences:
             self._at(silence.span.from_s, self._silence, silence)

@@ -14,16 +14,15 @@ _KINDS_BY_WORDS = {
     r"\bdied\b|restart": _ENDED,
     r"\bleft\b": {Kind.LEAVE},
     r"taken (its|the) number": {Kind.TAKEOVER},
-    r"disk|fsync": _OF_DISK,
+    r"disk|fsync (is|was) slow": _OF_DISK,
+    r"fsyncs (have|had) stopped": {Kind.HANGING_DISK, Kind.PARTITION},
     r"flush": {Kind.SLOW_FLUSHES, Kind.STALL},
     r"never ended": {Kind.LOST_WRITE},
 }
 """The faults of which one must have happened if a title has these words."""
 _DEATHS = re.compile(r"nodes? ([\d, ]+(?:and \d+)?) died", re.IGNORECASE)
 _STOPPED = re.compile(r"(\d+) shards? takes? no writes")
-_DURATION = re.compile(
-    r"(?:took no writes|may have failed|had probably also stopped) for (?:up to |at most )?(?:(\d+) min ?)?(?:(\d+) s)?"
-)
+_DURATION = re.compile(r"(?:took no writes|may have failed)[^.]* for (?:up to |at most )?(?:(\d+) min ?)?(?:(\d+) s)?")
 _STALE_S = 10
 """A statement about the present may be so old."""
 _ROUNDING_S = 2
@@ -86,5 +85,5 @@ def _wrong_impact(outcome: Outcome, told: Told) -> Iterator[str]:
     said_s = [60 * int(minutes or 0) + int(seconds or 0) for minutes, seconds in _DURATION.findall(told.text)]
     if said_s and incident["state"] == "ended":
         during = [span.length_s for span in stops if span.overlaps(incident["from_s"], incident["to_s"])]
-        if sum(said_s) < max(during, default=0) - _ROUNDING_S:
-            yield f"the outage is said to have lasted {sum(said_s)} s, and has lasted {max(during):g} s"
+        if said_s[0] < max(during, default=0) - _ROUNDING_S:
+            yield f"the outage is said to have lasted {said_s[0]} s, and has lasted {max(during):g} s"

@@ -100,6 +100,7 @@ class Story:
     """
     :ivar downtimes: when the daemon does not run.
     :ivar idle: when no client writes.
+    :ivar has_seeds: a node that starts reports the nodes that are missing then.
     """
 
     seed: int
@@ -109,6 +110,7 @@ class Story:
     downtimes: tuple[Span, ...] = ()
     idle: tuple[Span, ...] = ()
     has_swim: bool = True
+    has_seeds: bool = False
 
     @property
     def shards(self) -> int:

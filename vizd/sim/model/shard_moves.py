@@ -61,6 +61,8 @@ class ShardMoves:
         self._on_moved = on_moved
         self._moving: set[int] = set()
         """The shards whose move is planned, and not cut over yet."""
+        self._copying: set[int] = set()
+        """The shards whose cutover has to wait for their snapshot."""
 
     def start_move(self, *, with_leadership: bool = False, torn: bool = False) -> None:
         """Start to move a random shard that takes writes, and is neither moving nor behind.
@@ -89,8 +91,19 @@ class ShardMoves:
         if torn:
             after(cutover_ms + REPAIRED_AFTER_MS, lambda: self._repeat_move(group))
         else:
-            after(snapshot_done_ms, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_DONE))
+            self._copying.add(group.shard)
+            after(snapshot_done_ms, lambda: self._finish_snapshot(group, target))
         after(cutover_ms, lambda: self._cut_over(group, target, with_leadership))
+
+    def _can_proceed(self, group: RaftGroup, target: int) -> bool:
+        return bool(group.majority) and not self._isolated_nodes and target not in self._unreachable_nodes
+
+    def _finish_snapshot(self, group: RaftGroup, target: int) -> None:
+        if self._can_proceed(group, target):
+            self._copying.discard(group.shard)
+            self._report(group, target, SHARD_KIND_SNAPSHOT_DONE)
+        else:
+            self._context.scheduler.after(_RETRY_MS, lambda: self._finish_snapshot(group, target))
 
     def _possible_targets(self, group: RaftGroup) -> list[int]:
         """Return the reachable nodes without a replica; else the followers; else the only replica."""
@@ -108,7 +121,7 @@ class ShardMoves:
             self._context.scheduler.after(_RETRY_MS, lambda: self._repeat_move(group))
 
     def _cut_over(self, group: RaftGroup, target: int, with_leadership: bool) -> None:
-        if not group.majority or self._isolated_nodes or target in self._unreachable_nodes:
+        if group.shard in self._copying or self._is_behind(group) or not self._can_proceed(group, target):
             self._context.scheduler.after(_RETRY_MS, lambda: self._cut_over(group, target, with_leadership))
             return
         self._report(group, target, SHARD_KIND_CUTOVER)

@@ -37,6 +37,7 @@ class Swim:
     """Reports changes of who reaches whom, with the delays of real nodes.
 
     :ivar gives_up: as in NoriKV, an observer reports nothing more about a subject that it has confirmed.
+    :ivar has_seeds: a new process knows all nodes from its configuration, and so reports those that are missing.
     """
 
     def __init__(
@@ -52,6 +53,7 @@ class Swim:
         :param reaches: returns whether an observer gets answers from a subject.
         """
         self.gives_up = False
+        self.has_seeds = False
         self._context = context
         self._nodes = nodes
         self._sends_probes = sends_probes
@@ -82,7 +84,7 @@ class Swim:
         for subject in self._nodes:
             self._forget(node, subject)
             # A node that is already missing is neither suspected nor confirmed, but reported as alive when it is back.
-            if self._probes_in_vain(node, subject):
+            if self._probes_in_vain(node, subject) and not self.has_seeds:
                 self._missed.setdefault(subject, {})[node] = None
 
     def leave(self, node: int, observers: Collection[int]) -> None:

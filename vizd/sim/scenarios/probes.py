@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from functools import partial
 
+from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.raft import RaftGroup
 from vizd.sim.scenarios.healthy import start_healthy_activity
 from vizd.sim.scenarios.repeated import repeated_fault
@@ -17,10 +18,12 @@ _FAULT_S = 20
 _FAULT_TEXT = time_text(_FAULT_S * 1_000)
 _PROBES_TEXT = f"all nodes probe their disks; {schedule_text(_FIRST_FAULT_MS, _EVERY_MS)}"
 _GIB = 1 << 30
+_USUAL_MS = 2
+"""The duration of a probe or an fsync on a normal disk."""
 
 
 def _success(free_gib: int = 60, slowness: float = 1) -> LsmEvt:
-    probe = LsmEvt.DiskProbe(ms=round(2 * slowness), free_bytes=free_gib * _GIB, total_bytes=100 * _GIB)
+    probe = LsmEvt.DiskProbe(ms=round(_USUAL_MS * slowness), free_bytes=free_gib * _GIB, total_bytes=100 * _GIB)
     return LsmEvt(disk_probe=probe)
 
 
@@ -45,8 +48,14 @@ def report_probes_and_counters(cluster: ScenarioCluster) -> None:
         requested = 300 // (1 + group.shard * 7 % 24) + cluster.context.rng.randrange(10)
         writes = requested if cluster.are_clients_writing() and group.takes_writes else 0
         for node in group.replicas:
+            engine = cluster.engines[node, group.shard]
+            is_in_majority = node in group.majority
+            if is_in_majority and engine.has_missed_writes:
+                # It catches up, even if the clients have stopped since.
+                cluster.context.report(node, VizEvent.FromString(engine.encode_fsync(_USUAL_MS)))
+            engine.has_missed_writes = not is_in_majority and (engine.has_missed_writes or writes > 0)
             if node not in stopped_nodes:
-                _report_counters(cluster, group, node, writes if node in group.majority else 0)
+                _report_counters(cluster, group, engine, writes if is_in_majority else 0)
 
 
 def _probe_result(cluster: ScenarioCluster, node: int) -> LsmEvt:
@@ -56,9 +65,9 @@ def _probe_result(cluster: ScenarioCluster, node: int) -> LsmEvt:
     return _success(free_gib=40 + node % 10 * 5, slowness=cluster.disks[node].slowness)
 
 
-def _report_counters(cluster: ScenarioCluster, group: RaftGroup, node: int, writes: int) -> None:
+def _report_counters(cluster: ScenarioCluster, group: RaftGroup, engine: StorageEngine, writes: int) -> None:
     """Report the counters of a replica that could get so many writes. The leader also serves reads."""
-    engine = cluster.engines[node, group.shard]
+    node = engine.node
     if engine.max_writes is None and not cluster.takes_writes(group.shard):
         # It gets only what the stalled replicas let through.
         limits = (cluster.engines[other, group.shard].max_writes for other in group.replicas)
