@@ -28,15 +28,24 @@ _NO_FLUSH = "no flush runs"
 """The reason of a stall that only a flush can end. Such a case is recognized by this text, also after a restart."""
 _COUNTED_MS = 1_100
 """``Lsm.Operations`` counts the writes of about this time before it, or since the previous such event."""
+_MAX_WAITING = 2**32
+"""No count has more writes, so a higher number of waiting ones would change nothing."""
 _SHORT_STALL_MS = 2_500
 """A stall that writes have ended within this time has only slowed them down. Seeing that takes up to two counts."""
 
 
 class _Stall(NamedTuple):
-    """When a stall was first reported, by the clock of its node, and whether the engine has counted writes since."""
+    """What is known about a stall. Its times are by the clock of its node.
+
+    :ivar ts: when it was first reported, and ``last_ts`` when last.
+    :ivar has_count: the engine has counted writes since ``ts``.
+    :ivar waiting: the writes of these counts that have begun and not ended.
+    """
 
     ts: int
     has_count: bool = False
+    last_ts: int = 0
+    waiting: int = 0
 
 
 class StallWithoutCompaction(NodeRule):
@@ -72,7 +81,7 @@ class StallWithoutCompaction(NodeRule):
     )
     closes_when = (
         "The compaction that the engine needs starts; or the flush that it needs is running when it reports its next"
-        " stall; or the engine counts writes that ended after the start of the stall; or no stall is reported"
+        " stall; or most writes of the engine end again; or no stall is reported"
         f" for {duration_text(STALL_LASTS_MS)}."
     )
     limitations = (
@@ -119,13 +128,18 @@ class StallWithoutCompaction(NodeRule):
             self._process_count(event, self._stalls[event.engine])
 
     def _process_count(self, event: Event, stall: _Stall) -> None:
-        """End the stall of an engine that counts later writes. Silence shows nothing: the clients may be gone."""
+        """End the stall of an engine if most writes end again. Silence shows nothing: the clients may be gone."""
         if event.ts < stall.ts:
             return
+        begun = event.data["writes_begun"]
+        ended = event.data["writes_ended"]
+        waiting = min(max(0, stall.waiting + begun - ended), _MAX_WAITING)
+        # A write that a stall has refused never ends. So the earlier ones count only while the stall is reported.
+        unfinished = waiting if event.ts - stall.last_ts <= _COUNTED_MS else begun - ended
         # The first count after the start of a stall also has writes that ended before it.
         are_writes_later = stall.has_count or event.ts - stall.ts > _COUNTED_MS
-        if not (are_writes_later and event.data["writes_ended"]):
-            self._stalls.set_newest(event.engine, stall._replace(has_count=True))
+        if not (are_writes_later and ended > max(0, unfinished)):
+            self._stalls.set_newest(event.engine, stall._replace(has_count=True, waiting=waiting))
             return
         del self._stalls[event.engine]
         subject = event.engine_subject
@@ -153,8 +167,8 @@ class StallWithoutCompaction(NodeRule):
         if is_worked_on:
             self.cases.end_condition(event.engine_subject)
             return
-        if engine not in self._stalls:
-            self._stalls.set_newest(engine, _Stall(event.ts))
+        stall = self._stalls.get(engine) or _Stall(event.ts)
+        self._stalls.set_newest(engine, stall._replace(last_ts=event.ts))
         where = self.cluster.engine_text(event)
         if needs_flush:
             reason = _NO_FLUSH
