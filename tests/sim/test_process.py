@@ -100,7 +100,7 @@ class NodeProcessTests(PeerTestCase):
         self.end(process)
         self.assertEqual(process.account.acked, 1)
 
-    def test_a_duplicate_has_the_same_identity_and_publishes_new_events(self) -> None:
+    def test_a_duplicate_has_the_same_identity_and_leaves_the_events_to_the_first_process(self) -> None:
         peer = self.converse(store_each_life)
         process = self.process(peer.target)
         peer.until(lambda: process.connected)
@@ -108,7 +108,9 @@ class NodeProcessTests(PeerTestCase):
         self.on_loop(
             lambda: process.apply_uplink(twice), lambda: process.apply_uplink(twice), lambda: process.emit(ONE)
         )
-        peer.until(lambda: len(peer.conversations) == 2 and peer.conversations[1].events)
+        peer.until(
+            lambda: len(peer.conversations) == 2 and peer.conversations[0].events and peer.conversations[1].hello
+        )
         first, second = (conversation.hello for conversation in peer.conversations)
         self.assertEqual((second.node, second.node_name), (first.node, first.node_name))
         self.assertNotEqual(first.incarnation, second.incarnation)

@@ -226,6 +226,7 @@ class SimulatedCluster:
             isolated_nodes=self._membership.isolated_nodes,
             on_moved=self._on_shard_moved,
             is_behind=self._is_behind,
+            is_stalled=self._is_stalled,
         )
         return ScenarioCluster(
             context=self._context,
@@ -303,6 +304,9 @@ class SimulatedCluster:
 
     def _is_behind(self, group: RaftGroup) -> bool:
         return any(self._engines[node, group.shard].is_behind for node in group.replicas)
+
+    def _is_stalled(self, group: RaftGroup) -> bool:
+        return any(self._engines[node, group.shard].max_writes is not None for node in group.replicas)
 
     def _on_shard_moved(self, group: RaftGroup, source: int, target: int) -> None:
         # The old engine finishes what it is doing. If the replica moves back before that, it continues.

@@ -49,7 +49,7 @@ class NodeProcess:
         self._publisher: Publisher | None = make_publisher(self._may_send.wait)
         """That of the current incarnation; ``None`` while the node is down."""
         self._duplicate_publisher: Publisher | None = None
-        """The earlier incarnation, while it goes on running beside the current one."""
+        """A later incarnation without events, while it runs beside the current one."""
         self._incarnations = _Incarnations(closed=NodeAccount(node, node_name), publishers=(self._publisher,))
         self._tasks: set[asyncio.Task[Any]] = set()
         """The starts and ends of incarnations that are in progress."""
@@ -97,14 +97,16 @@ class NodeProcess:
 
     def start_incarnation(self) -> None:
         """Start a new incarnation if none is running. Return without waiting for it."""
-        if self._publisher is not None:
-            return
+        if self._publisher is None:
+            self._publisher = self._start_publisher()
+
+    def _start_publisher(self) -> Publisher:
         publisher = self._make_publisher(self._may_send.wait)
-        self._publisher = publisher
         closed, publishers = self._incarnations
         self._incarnations = _Incarnations(closed, (*publishers, publisher))
         # ``start`` waits for this event loop, so it has to be called from another thread.
         self._start_task(asyncio.to_thread(publisher.start))
+        return publisher
 
     def end_incarnation(self) -> None:
         """End the current incarnation. Return without waiting for it."""
@@ -120,11 +122,8 @@ class NodeProcess:
             await self._publisher.wait_closed(timeout_s)
 
     def _start_duplicate(self) -> None:
-        """Start a new incarnation, and leave the current one running beside it without further events."""
         if self._duplicate_publisher is None and self._publisher is not None:
-            self._duplicate_publisher = self._publisher
-            self._publisher = None
-            self.start_incarnation()
+            self._duplicate_publisher = self._start_publisher()
 
     def _end_duplicate(self) -> None:
         if self._duplicate_publisher is not None:

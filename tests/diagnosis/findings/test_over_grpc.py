@@ -19,7 +19,7 @@ from tests.support.sim.daemon import troubled_node
 from tests.support.sim.fast_cluster import FastCluster
 from vizd.config.options import Config
 from vizd.diagnosis.findings.thresholds import Thresholds
-from vizd.ingest import publish
+from vizd.ingest import publish, second_process
 from vizd.service import Vizd
 from vizd.sim.runner import SimulationRunner
 
@@ -92,6 +92,7 @@ class PublishingTests(TestCase):
         await self.run_scenario("lossy-node", "node-lossy", times=2, rate=500, quiet_s=1)
 
     async def test_two_processes_with_one_identity_are_reported_until_one_stops(self) -> None:
+        self.patch(second_process, "CERTAIN_AFTER_S", 0)
         await self.run_scenario("twin", "two-processes", times=8, quiet_s=2)
 
     async def test_a_wrong_clock_is_reported_until_it_is_corrected(self) -> None:

@@ -227,7 +227,10 @@ EXPECTED: Mapping[str, Expected] = {
         rest="Findings for this period may be incomplete.",
         from_s=9,
     ),
-    "twin": Expected(cause="two-processes", at_s=10, title="Two processes publish as node {node}."),
+    # For 10 s, a second process of the same name may be a restart.
+    "twin": Expected(
+        cause="two-processes", at_s=20, title="Two processes publish as node {node}.", from_s=15, named_after_s=11
+    ),
     "clock-skew": Expected(
         cause="clock-skew", at_s=12, title="The clock of node {node} is 3 s behind.", named_after_s=6
     ),

@@ -217,7 +217,7 @@ class Simulation(SimulatedDaemon):
             while len(processes) < wanted:
                 processes.append(self._process(node, uplink.max_buffered_events or MANY_EVENTS))
             if processes:
-                processes[-1].emit(by_node[node])
+                processes[0].emit(by_node[node])
             if node in self.refused_nodes:
                 for process in processes:
                     process.disconnect()
@@ -225,7 +225,7 @@ class Simulation(SimulatedDaemon):
                 for process in processes:
                     process.speak(self.now_ms + self.cluster.clock_errors_ms.get(node, 0))
             while len(processes) > wanted:
-                self._ended[node].append(processes.pop(0))
+                self._ended[node].append(processes.pop())
             while self._ended[node] and not uplink.is_paused:
                 self._ended[node].pop().end()
 

@@ -15,12 +15,13 @@ from vizd.wire.vizd_pb2 import Hello, PublishResponse
 
 MANY_EVENTS, _MANY_BYTES = 100_000, 16 << 20
 _HEARTBEAT_S = 0.5
+_RETRIED = (grpc.StatusCode.ABORTED, grpc.StatusCode.ALREADY_EXISTS)
 _MAX_MESSAGE_EVENTS, _MAX_MESSAGE_BYTES = 10_000, 1_000_000
 
 
 class Process:
-    """One process of a node. It connects when it first speaks. It reconnects when its stream ends with ABORTED, but not
-    when another process has replaced it.
+    """One process of a node. It connects when it first speaks. It reconnects when its stream ends with ABORTED or its
+    number is in use, but not when another process has replaced it.
     """
 
     def __init__(
@@ -96,7 +97,7 @@ class Process:
                 self._buffer.follow_advice(answer.ack.advised_in_flight, is_backed_up=answer.ack.backed_up)
                 self._buffer.acked(answer.ack.stored_through)
                 self._buffer.received(answer.ack.received_through)
-        if stream.ended is grpc.StatusCode.ABORTED or self._is_disconnected:
+        if stream.ended in _RETRIED or self._is_disconnected:
             self._stream, self._is_disconnected = self._connected(), False
 
 

@@ -43,6 +43,7 @@ class ShardMoves:
         isolated_nodes: Set[int],
         is_behind: Callable[[RaftGroup], bool],
         on_moved: Callable[[RaftGroup, int, int], object],
+        is_stalled: Callable[[RaftGroup], bool] = lambda group: False,
     ) -> None:
         """
         :param nodes: all nodes of the cluster.
@@ -51,6 +52,7 @@ class ShardMoves:
         :param isolated_nodes: nodes that reach each other, but not the rest. The caller updates this set.
         :param is_behind: whether a group has too much other work to be copied.
         :param on_moved: called with the group, the node that lost its replica and the node that received it.
+        :param is_stalled: whether a replica of a group is in a lasting stall. Its cutover then has to wait.
         """
         self._context = context
         self._nodes = nodes
@@ -58,6 +60,7 @@ class ShardMoves:
         self._unreachable_nodes = unreachable_nodes
         self._isolated_nodes = isolated_nodes
         self._is_behind = is_behind
+        self._is_stalled = is_stalled
         self._on_moved = on_moved
         self._moving: set[int] = set()
         """The shards whose move is planned, and not cut over yet."""
@@ -95,11 +98,8 @@ class ShardMoves:
             after(snapshot_done_ms, lambda: self._finish_snapshot(group, target))
         after(cutover_ms, lambda: self._cut_over(group, target, with_leadership))
 
-    def _can_proceed(self, group: RaftGroup, target: int) -> bool:
-        return bool(group.majority) and not self._isolated_nodes and target not in self._unreachable_nodes
-
     def _finish_snapshot(self, group: RaftGroup, target: int) -> None:
-        if self._can_proceed(group, target):
+        if self._reporting_node(group, target) not in self._unreachable_nodes:
             self._copying.discard(group.shard)
             self._report(group, target, SHARD_KIND_SNAPSHOT_DONE)
         else:
@@ -121,7 +121,8 @@ class ShardMoves:
             self._context.scheduler.after(_RETRY_MS, lambda: self._repeat_move(group))
 
     def _cut_over(self, group: RaftGroup, target: int, with_leadership: bool) -> None:
-        if group.shard in self._copying or self._is_behind(group) or not self._can_proceed(group, target):
+        is_busy = group.shard in self._copying or self._is_stalled(group)
+        if is_busy or not group.majority or self._isolated_nodes or target in self._unreachable_nodes:
             self._context.scheduler.after(_RETRY_MS, lambda: self._cut_over(group, target, with_leadership))
             return
         self._report(group, target, SHARD_KIND_CUTOVER)

@@ -14,7 +14,7 @@ class Uplink:
 
     :ivar is_paused: nothing reaches the daemon, not even heartbeats, though the stream stays open.
     :ivar is_frozen: the process is stopped, as by SIGSTOP. For the daemon that is the same as a pause.
-    :ivar has_duplicate: a second process publishes under its identity while the first one is still running.
+    :ivar has_duplicate: a second process tries to publish under its identity while the first one is still running.
     :ivar max_buffered_events: the size of the publisher's buffer; ``None`` for the default. It is read when a process
         starts.
     """

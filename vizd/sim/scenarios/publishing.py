@@ -40,17 +40,13 @@ def _shorten_buffers(cluster: ScenarioCluster) -> None:
 
 
 def _duplicate_process(cluster: ScenarioCluster) -> None:
-    node = cluster.random_node()
-    uplink = cluster.uplinks[node]
+    uplink = cluster.uplinks[cluster.random_node()]
 
     def end_duplicate() -> None:
         uplink.has_duplicate = False
 
     uplink.has_duplicate = True
     cluster.context.scheduler.after(_FAULT_MS, end_duplicate)
-    # The second process leads nothing.
-    for group in cluster.groups_led_by(node):
-        group.remove_leader()
 
 
 def _set_one_clock_wrong(cluster: ScenarioCluster) -> None:
@@ -85,8 +81,8 @@ SCENARIOS: Mapping[str, Scenario] = {
     ),
     "twin": repeated_fault(
         _duplicate_process,
-        "a second process with the identity of one node replaces its stream; the first one is refused when it "
-        f"reconnects, its shards elect other leaders; after {time_text(_FAULT_MS)} only the second is left",
+        f"a second process with the identity of one node is started, and is refused for {time_text(_FAULT_MS)}; "
+        "then it ends",
         first_ms=5_000,
         every_ms=2 * MINUTE_MS,
         findings=("two-processes",),
