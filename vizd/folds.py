@@ -23,6 +23,7 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Position, Window
 from vizd.legacy import incidents_v1, insight_v1, silences_v1, tables_v1
+from vizd.legacy.contests_of_rule import with_contests
 from vizd.legacy.running_compactions import with_open_spans
 from vizd.legacy.time_at_risk import with_recurrences
 from vizd.state.coverage import Coverage
@@ -132,6 +133,7 @@ class Folds:
             election_ms=thresholds.values_of(ShardWithoutLeader)["after_s"] * 1_000,
             forget_after_ms=thresholds.forget_after_ms,
             replication_factor=thresholds.replication_factor,
+            is_silenced=self._is_silenced,
         )
         self.storage = Storage(self.cluster)
         self.insight = Insight(self.cluster, thresholds)
@@ -142,6 +144,9 @@ class Folds:
 
     def _is_member(self, node: int) -> bool:
         return node in self.cluster.members
+
+    def _is_silenced(self, node: int) -> bool:
+        return any(not silence.nodes or node in silence.nodes for silence in self.silences.current)
 
     def _disk_lasts_s(self, node: int, second: int) -> int | None:
         space = self.cluster.shards.disks.probes.free_space(node)
@@ -330,7 +335,9 @@ class Folds:
             stored = insight_v1.read_insight(pieces, incident_pieces=partial(_optional_part, newest, _INCIDENTS))
             self.insight.restore_converted(with_open_spans(stored))
         else:
-            self.insight.restore(pieces, upgrade=lambda stored: with_recurrences(with_open_spans(stored)))
+            self.insight.restore(
+                pieces, upgrade=lambda stored: with_contests(with_recurrences(with_open_spans(stored)))
+            )
 
     def _restore_silences(self, newest: _PartReader, position: Position) -> None:
         pieces = list(_optional_part(newest, SILENCES_PART))

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from vizd.actions.members import ClusterMember
-from vizd.diagnosis.findings.rules.node_displaced import NodeDisplaced
 from vizd.diagnosis.verdicts.labels import contrasting_names
 from vizd.eventlog.interfaces import Stall
 from vizd.eventlog.marks import PublisherId
@@ -77,7 +76,6 @@ class ClusterQueries:
     def stored_members(self) -> list[ClusterMember]:
         """Return the members as of the newest stored window."""
         cluster = self.folds.cluster
-        displaced_processes = NodeDisplaced.displaced_processes(self.folds.insight.rules)
         members = []
         for node, status in cluster.statuses.nodes.items():
             heard_ms_ago = None
@@ -87,7 +85,7 @@ class ClusterQueries:
                 last_heard_ms = max(evidence.heard_ms, evidence.process_ms)
                 heard_ms_ago = cluster.time.now_ms - last_heard_ms
             displaced = None
-            if former_process := displaced_processes.get(node):
+            if former_process := cluster.members.contests.displaced_process(node):
                 label, _ = contrasting_names(node, former_process.name, status.name)
                 displaced = ClusterMember(former_process, label, is_talking=False)
             incarnation = cluster.members.incarnation(node) or 0

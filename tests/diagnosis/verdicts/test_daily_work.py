@@ -146,6 +146,7 @@ class ElectionTests(Case):
 class SentenceTests(Case):
     def test_the_summary_does_not_keep_a_partition_that_is_over(self) -> None:
         self.cluster.report("Suspect", [3], [1, 2])
+        self.cluster.open_shards(3)
         self.cluster.wait(3)
         self.assertIn("can't reach node 3", self.cluster.said())
         self.cluster.report("Alive", [3], [1, 2])

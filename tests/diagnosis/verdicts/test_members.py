@@ -6,7 +6,8 @@ By default, a cluster has three nodes and 12 shards. ``report("Suspect", [2], [1
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from tests.support.folds.windows import mark
 from vizd.diagnosis.findings.thresholds import Thresholds
-from vizd.diagnosis.verdicts.nodes.members import SILENCE_MS, Members
+from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import STAND_IN
 from vizd.ingest.publish import SILENT_AFTER_S

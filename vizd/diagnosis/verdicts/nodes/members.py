@@ -5,7 +5,7 @@ end, ``settle`` has the nodes judged whose evidence has changed.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Set
+from collections.abc import Callable, Iterable, Set
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -13,7 +13,8 @@ from msgspec.structs import replace
 from vizd.diagnosis.verdicts.event import NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.absent_nodes import AbsentNodes
-from vizd.diagnosis.verdicts.nodes.node_evidence import FormerMember, Member, is_reload
+from vizd.diagnosis.verdicts.nodes.contests import Contests
+from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS, FormerMember, Member, is_reload
 from vizd.diagnosis.verdicts.nodes.node_verdict import NodeJudge
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Reachability, Report, Reports, find_reachability
@@ -27,7 +28,6 @@ __all__ = [
     "GONE",
     "PLANNED_START_MS",
     "SEEN",
-    "SILENCE_MS",
     "UNSEEN",
     "VOUCHED",
     "Members",
@@ -44,8 +44,6 @@ UNSEEN = "unseen"
 GONE = "gone"
 """Its process has ended."""
 
-SILENCE_MS = 5_000
-"""A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
 APPLYING_MS = 3_000
 """A follower applies and reports a write within this time, unless its events come from a backlog."""
 PLANNED_START_MS = 300_000
@@ -70,6 +68,7 @@ class Members:
 
     :ivar evidence: what is known about each member, by the number of its node.
     :ivar reports: which nodes can't reach which others, according to Swim.
+    :ivar contests: who holds the numbers that processes with different names have claimed.
     :ivar labels: the short names of the nodes in sentences.
     :ivar forget_after_ms: a node that is away for this time is removed, unless it is still needed.
     :ivar former: the nodes that were removed in the last ``forget_after_ms``, the oldest first.
@@ -83,7 +82,15 @@ class Members:
 
     MAX_MEMBERS = 10_000
 
-    def __init__(self, time: LogTime, statuses: Statuses, coverage: Coverage, forget_after_ms: int) -> None:
+    def __init__(
+        self,
+        time: LogTime,
+        statuses: Statuses,
+        coverage: Coverage,
+        forget_after_ms: int,
+        is_silenced: Callable[[int], bool],
+    ) -> None:
+        """:param is_silenced: returns whether a silence covers a node now."""
         self.clock_ahead_ms = coverage.clock_ahead_ms
         self._time = time
         self._statuses = statuses
@@ -95,6 +102,7 @@ class Members:
         self._changed_links: set[Link] = set()
         self.forget_after_ms = forget_after_ms
         self.reports = Reports()
+        self.contests = Contests(time, self.evidence, is_silenced)
         self.labels = Labels()
         self.former: dict[int, FormerMember] = {}
         self.unpublished: set[int] = set()
@@ -160,6 +168,11 @@ class Members:
         """Return whether a node sends no data, but the others seem to reach it. See ``Member``."""
         member = self.evidence.get(node)
         return member is not None and member.is_still_reached
+
+    def seems_frozen(self, node: int) -> bool:
+        """Return whether a node counts as talking, but has sent nothing since the others began to miss it."""
+        member = self.evidence.get(node)
+        return member is not None and member.seems_frozen(self.reports.about(node).values(), self._time.now_ms)
 
     def is_awaited(self, node: int) -> bool:
         """Return whether the reports about a node do not count yet, because they may be history."""
@@ -400,6 +413,7 @@ class Members:
         """
         now_ms = self._time.now_ms
         self.end_reports(node)
+        self.contests.end(node)
         member = self.evidence.pop(node)
         self.unpublished.discard(node)
         self.former[node] = FormerMember(

@@ -5,16 +5,26 @@ Keyframes store the fields by position, so a new field goes at the end and needs
 transitions as a table.
 """
 
-from collections.abc import Set
+from collections.abc import Collection, Set
 
 import msgspec
 
 from vizd.diagnosis.verdicts.event import LogTime
-from vizd.diagnosis.verdicts.status import NEVER_OPENED
+from vizd.diagnosis.verdicts.nodes.reports import Report
+from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 
-__all__ = ["LEAVING_MS", "RECONNECT_MS", "RESTATING_MS", "FormerMember", "Member", "is_reload"]
+__all__ = [
+    "LEAVING_MS",
+    "RECONNECT_MS",
+    "RESTATING_MS",
+    "SILENCE_MS",
+    "SILENCE_NOTICED_MS",
+    "FormerMember",
+    "Member",
+    "is_reload",
+]
 
 RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
@@ -22,6 +32,12 @@ RESTATING_MS = 3_000
 """The time for a node that has connected to restate its reports, and to count a write."""
 LEAVING_MS = 115_000
 """A process that writes for 2 minutes after a Leave has not left. Its last write in them can be some seconds early."""
+SILENCE_MS = 5_000
+"""A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
+SILENCE_NOTICED_MS = 7_000
+"""The log has no heartbeats. If they stop, it shows that within this time."""
+_OVERDUE_MS = 1_500
+"""A node that probes its disk, or stores writes, sends events more often than this."""
 _DEPOSING_MS = 1_000
 """The election that replaces a leader can be dated this long before the end of its stream."""
 _MAX_CONFIRMATIONS = 8
@@ -192,6 +208,21 @@ class Member(msgspec.Struct, array_like=True):
         # is no lag. So only the part of the fall below zero counts.
         usual_skew_ms = min(self.max_skew_ms or 0, 0)
         return max(0, usual_skew_ms - self.skew_ms)
+
+    def is_mute(self, reports: Collection[Report]) -> bool:
+        """Return whether it has sent nothing since some reports about it. One that is only cut off reports others."""
+        are_all_later = bool(reports) and all(self.heard_ms < report.since_ms for report in reports)
+        return are_all_later and self.reports_swim and not self.is_behind
+
+    def may_be_frozen(self, reports: Collection[Report], now_ms: int) -> bool:
+        """Return whether it is mute, and may count as talking only because its silence has not been noticed yet."""
+        if self.stream != TALKING or self.is_watched or not self.is_mute(reports):
+            return False
+        return now_ms - min(report.since_ms for report in reports) < SILENCE_NOTICED_MS
+
+    def seems_frozen(self, reports: Collection[Report], now_ms: int) -> bool:
+        """Return whether it may be frozen, and its next event is overdue."""
+        return now_ms - self.heard_ms >= _OVERDUE_MS and self.may_be_frozen(reports, now_ms)
 
     def note_confirmation(self, reporter: int, at_ms: int) -> None:
         """Record who has confirmed it as dead. The mapping is replaced, because the copies for keyframes share it."""

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, Member, is_reload
+from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, SILENCE_NOTICED_MS, Member, is_reload
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.marks import INTERRUPTED, SILENT
 
@@ -45,6 +45,7 @@ class NodeTimeouts:
             self._apply_deadlines(node, member)
             if member.stream == TALKING:
                 self._follow_start(node, member)
+                self._follow_freeze(node)
                 continue
             if member.stream == INTERRUPTED:
                 self._await_reconnect(node, member)
@@ -53,6 +54,7 @@ class NodeTimeouts:
             elif members.absent.is_outdated(node):
                 members.reconsider_node(node)
         members.expire_former()
+        members.contests.process_second(members.forget_after_ms)
 
     def _apply_deadlines(self, node: int, member: Member) -> None:
         """End what holds for a member only for some time, and declare it dead if its port stays closed."""
@@ -93,6 +95,13 @@ class NodeTimeouts:
             if member.observed_ms(self._time, member.process_ms) >= wait_ms + member.lag_ms:
                 member.has_listed_shards = True
                 members.reconsider_node(node)
+
+    def _follow_freeze(self, node: int) -> None:
+        """Have a talking node judged while it may be frozen, and once more. Its own events cause no verdict."""
+        time = self._time
+        reported_ms = min((report.since_ms for report in self._members.reports.about(node).values()), default=0)
+        if reported_ms + SILENCE_NOTICED_MS >= time.previous_second * 1_000:
+            self._members.reconsider_reported(node)
 
     def _await_reconnect(self, node: int, member: Member) -> None:
         """Count a node as silent if it does not connect again after the daemon has ended its stream."""

@@ -83,7 +83,7 @@ class NodeJudge:
             self._smaller_side = find_isolated(reporters)
         # When a confirmed node is back, the reports contradict each other for some seconds. They isolate nobody new.
         is_healing = any(self._members[node].healed_ms is not None for node in talking)
-        isolated = self._judge_single_links(self._smaller_side)
+        isolated = self._judge_witnesses(self._judge_single_links(self._smaller_side))
         return isolated & self._isolated if is_healing else isolated
 
     def _judge_single_links(self, smaller_side: set[int]) -> set[int]:
@@ -97,6 +97,20 @@ class NodeJudge:
                 losers = {each for each in pair if not self._members[each].has_won}
                 isolated = (isolated - pair) | (losers or pair)
         return isolated
+
+    def _judge_witnesses(self, isolated: set[int]) -> set[int]:
+        """Return the isolated nodes, without those that nobody misses and that may only have seen others freeze."""
+        now_ms = self._time.now_ms
+        corrected = set(isolated)
+        for witness in (node for node in isolated if not self._reporters[node]):
+            missed = [node for node, reporters in self._reporters.items() if witness in reporters]
+            evidence = {node: (self._members[node], self._reports.about(node).values()) for node in missed}
+            if all(member.may_be_frozen(reports, now_ms) for member, reports in evidence.values()):
+                corrected.remove(witness)
+                corrected |= {
+                    node for node, (member, reports) in evidence.items() if member.seems_frozen(reports, now_ms)
+                }
+        return corrected
 
     def _cut_off_from(self, node: int) -> Iterable[int]:
         """Return the nodes whose reports about a talking node show a broken link."""

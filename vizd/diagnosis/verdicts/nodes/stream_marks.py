@@ -30,11 +30,14 @@ class StreamMarks:
 
         This runs for each message of each node. So the usual path calls no other method.
         """
-        # A publisher that the daemon has rejected says nothing about the node, whose stream belongs to another process.
-        if mark.refused:
-            return None
         members = self._members
         publisher = mark.publisher
+        # A publisher that the daemon has rejected says nothing about the node, whose stream belongs to another process.
+        if mark.refused:
+            members.contests.process_refusal(publisher)
+            return None
+        if mark.connected is not None:
+            members.contests.process_stream_change(mark)
         node = publisher.node
         member = members.evidence.get(node)
         # An operator can ask to forget a node. The request has no effect while the node is talking.

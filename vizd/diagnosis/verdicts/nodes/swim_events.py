@@ -50,10 +50,11 @@ class SwimEvents:
         members = self._members
         reporter = event.node
         node = event.data["node"]
+        at_ms = event_time_ms(event, members, self._time.now_ms)
+        members.contests.process_swim_event(event, at_ms)
         # The reports of a process end when it is replaced. So one that arrives even later does not count.
         if event.is_from_replaced_process:
             return
-        at_ms = event_time_ms(event, members, self._time.now_ms)
         self._note_reporter(event)
         is_outdated = node in members.former or self._is_outdated(event, at_ms)
         # Even after an outdated confirmation, the reporter no longer probes the node.

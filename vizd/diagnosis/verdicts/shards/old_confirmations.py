@@ -5,7 +5,8 @@ only in the second do its shards write without it. ``replica_fsyncs`` draws the 
 """
 
 from vizd.diagnosis.verdicts.event import LogTime
-from vizd.diagnosis.verdicts.nodes.members import SILENCE_MS, Members
+from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS
 from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore

@@ -109,9 +109,8 @@ class Disks:
         member = members[node]
         if not is_talking:
             return member.away_ms if member.is_away and members.liveness(node) == UNSEEN else None
-        # A frozen node counts as talking for some seconds. One that is only cut off would have reported the others.
-        is_mute = all(member.heard_ms < report.since_ms for report in reports)
-        return member.heard_ms if is_mute and member.reports_swim and not member.is_behind else None
+        # A frozen node counts as talking for some seconds.
+        return member.heard_ms if member.is_mute(reports) else None
 
     def has_errors(self, node: int) -> bool:
         """Return whether the probe of a node can't write. Writes to files that have their space may still succeed."""

@@ -14,7 +14,7 @@ import msgspec
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import Member
+from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_NOTICED_MS, Member
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.diagnosis.verdicts.storage.span import (
     COMPACTION,
@@ -49,8 +49,6 @@ SPAN_KINDS = (
 """``Spans`` needs all events of these kinds, and those of ``stall_indexes``."""
 STALL_LASTS_MS = 5_000
 """A stall is over when it was not reported again for this time."""
-_SILENCE_NOTICED_MS = 7_000
-"""The log has no heartbeats. If they stop, it shows that within this time."""
 FLUSH_MS = 30_000
 """A flush has failed if it has not completed in this time, plus a second for each MiB of its memtable. The slowest
 recorded flush, on an overloaded host, took about a second."""
@@ -305,7 +303,7 @@ class Spans:
         if member is None:
             is_over = now_ms - opened.reported_ms >= STALL_LASTS_MS
         elif member.stream == TALKING:
-            heard_ms = max(member.heard_ms, now_ms - _SILENCE_NOTICED_MS)
+            heard_ms = max(member.heard_ms, now_ms - SILENCE_NOTICED_MS)
             is_over = not member.is_waiting and heard_ms - self._awaited_since_ms(opened, member) >= STALL_LASTS_MS
         else:
             is_over = len(opened.span.outcomes) >= _MAX_OUTCOMES

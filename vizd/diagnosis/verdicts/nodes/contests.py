@@ -1,0 +1,163 @@
+"""Who holds the number of a node for which a process with another name was refused.
+
+Such a *rival* may belong to another cluster. If the node ends and the rival takes its number, the number sends data
+again, although the node is gone: it is *displaced*. But a node that moves to a new name looks the same if both
+processes overlap. That move is *accepted* if an operator has silenced the node, and the cluster then sees it alive.
+"""
+
+from collections.abc import Callable, Mapping
+
+import msgspec
+from msgspec.structs import replace
+
+from vizd.diagnosis.verdicts.event import Event, LogTime
+from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS, Member
+from vizd.eventlog.marks import SILENT, PublisherId, PublisherMark
+
+__all__ = ["Contest", "Contests"]
+
+_MAX_RIVALS = 8
+"""At most this many refused names are kept for a node. One wrong cluster has one."""
+_RETRYING_MS = 45_000
+"""A refused process that still runs gets another mark within this time: 30 s between marks, and its delay to retry."""
+_DATING_MS = 1_000
+"""An event can be dated this much earlier than a connect that has preceded it."""
+
+
+class Contest(msgspec.Struct, array_like=True, frozen=True):
+    """A node, and the processes that were refused for its number. Keyframes store the fields by position.
+
+    :ivar owner: the last process of the node.
+    :ivar rivals_ms: the name of each refused process, and when it was first refused.
+    :ivar refused_ms: when one of them was last refused.
+    :ivar is_displaced: one of them has the number now.
+    :ivar runs_until_ms: since then, ``owner`` itself was refused. That shows until this time that it still runs.
+    :ivar planned_ms: when the rival took the number, if that was in a silence and the node was not refused since.
+    :ivar is_accepted: another member has reported the number as alive since ``planned_ms``.
+    """
+
+    owner: PublisherId
+    rivals_ms: dict[str, int] = {}
+    refused_ms: int = 0
+    is_displaced: bool = False
+    runs_until_ms: int = 0
+    planned_ms: int = 0
+    is_accepted: bool = False
+
+    @property
+    def is_owner_missing(self) -> bool:
+        """Whether the node is gone, and nothing shows that its rival is meant to replace it."""
+        return self.is_displaced and not (self.runs_until_ms or self.is_accepted)
+
+
+class Contests:
+    """The contests of the members.
+
+    :ivar by_node: only this class changes it, except for the restore of a keyframe.
+    """
+
+    def __init__(self, time: LogTime, members: Mapping[int, Member], is_silenced: Callable[[int], bool]) -> None:
+        """:param is_silenced: returns whether a silence covers a node now."""
+        self.by_node: dict[int, Contest] = {}
+        self._time = time
+        self._members = members
+        self._is_silenced = is_silenced
+
+    def displaced_process(self, node: int) -> PublisherId | None:
+        """Return the last process of a node whose number a rival has; else ``None``."""
+        contest = self.by_node.get(node)
+        return contest.owner if contest is not None and contest.is_displaced else None
+
+    def end(self, node: int) -> None:
+        """End the contest of a node, if it has one."""
+        self.by_node.pop(node, None)
+
+    # Marks.
+
+    def process_refusal(self, refused: PublisherId) -> None:
+        """Process that the daemon has refused a publisher, because another one has its number."""
+        now_ms = self._time.now_ms
+        contest = self.by_node.get(refused.node)
+        if contest is not None and contest.is_displaced and refused.name == contest.owner.name:
+            # After a restart of the daemon or of a proxy, the wrong process can connect first.
+            runs_until_ms = now_ms + _RETRYING_MS if refused == contest.owner else contest.runs_until_ms
+            self.by_node[refused.node] = replace(contest, runs_until_ms=runs_until_ms, planned_ms=0, is_accepted=False)
+            return
+        if contest is not None and contest.is_displaced and not contest.is_accepted:
+            return
+        member = self._members.get(refused.node)
+        if member is None or member.name in (None, refused.name) or member.incarnation is None or member.has_left:
+            return
+        owner = PublisherId(refused.node, member.name or "", member.incarnation)
+        if not (_is_node_itself(owner) and _is_node_itself(refused)):
+            return
+        rivals_ms = dict(contest.rivals_ms) if contest is not None and contest.owner.name == owner.name else {}
+        if len(rivals_ms) < _MAX_RIVALS:
+            rivals_ms.setdefault(refused.name, now_ms)
+        self.by_node[refused.node] = Contest(owner, rivals_ms, refused_ms=now_ms)
+
+    def process_stream_change(self, mark: PublisherMark) -> None:
+        """Process a connect, a disconnect, or a request to forget a node."""
+        node = mark.publisher.node
+        contest = self.by_node.get(node)
+        if contest is None:
+            return
+        is_of_owner = mark.publisher.name == contest.owner.name
+        if mark.connected:
+            self._process_connect(mark.publisher, contest)
+        elif is_of_owner and mark.forgets_node:
+            self.end(node)
+        elif is_of_owner and mark.end == SILENT:
+            # A replacement can be refused after the end of a host, until the daemon notices the silence.
+            last_data_ms = self._time.now_ms - SILENCE_MS
+            rivals_ms = {name: at_ms for name, at_ms in contest.rivals_ms.items() if at_ms < last_data_ms}
+            self.by_node[node] = replace(contest, rivals_ms=rivals_ms)
+
+    def _process_connect(self, publisher: PublisherId, contest: Contest) -> None:
+        node = publisher.node
+        is_rival = publisher.name in contest.rivals_ms and _is_node_itself(publisher)
+        if is_rival:
+            if not contest.is_displaced:
+                planned_ms = self._time.now_ms if self._is_silenced(node) else 0
+                self.by_node[node] = replace(contest, is_displaced=True, planned_ms=planned_ms)
+        elif contest.is_accepted:
+            self.end(node)
+        elif not _is_node_itself(publisher):
+            # A watcher reports on the node from now on, so the other rules apply again.
+            self.by_node[node] = replace(contest, is_displaced=False, planned_ms=0)
+        elif publisher.name == contest.owner.name:
+            self.by_node[node] = Contest(publisher, contest.rivals_ms, contest.refused_ms)
+        else:
+            self.end(node)
+
+    # Events and time.
+
+    def process_swim_event(self, event: Event, at_ms: int) -> None:
+        """Process a Swim event, which happened at this time of the log."""
+        node = event.data["node"]
+        contest = self.by_node.get(node)
+        if contest is None or event.restated:
+            return
+        is_of_rival = contest.is_displaced and event.node == node and not event.is_from_replaced_process
+        if event.kind == "Leave" and not is_of_rival:
+            self.end(node)
+        elif event.kind == "Alive" and contest.planned_ms and at_ms >= contest.planned_ms - _DATING_MS:
+            # The nodes of another cluster see each other alive, too.
+            reporter = self.by_node.get(event.node)
+            if reporter is None or reporter.is_accepted or not reporter.is_displaced:
+                self.by_node[node] = replace(contest, is_accepted=True)
+
+    def process_second(self, forget_after_ms: int) -> None:
+        """End what holds only for some time. A displacement that is not accepted stays."""
+        now_ms = self._time.now_ms
+        for node, contest in list(self.by_node.items()):
+            is_settled = contest.is_accepted or not contest.is_displaced
+            if is_settled and now_ms - contest.refused_ms > forget_after_ms:
+                self.end(node)
+            elif 0 < contest.runs_until_ms <= now_ms:
+                self.by_node[node] = replace(contest, runs_until_ms=0)
+
+
+def _is_node_itself(publisher: PublisherId) -> bool:
+    """Return whether a publisher is neither simulated nor a watcher."""
+    return publisher.is_real_node and not publisher.is_of_watcher
