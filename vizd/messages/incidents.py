@@ -99,6 +99,11 @@ class Impact(TypedDict):
     unknown_ms: Annotated[
         int, "for how long at least one shard was at risk; if `unknown_shards` is 0, without the time of `no_writes_ms`"
     ]
+    outage_ms: Annotated[
+        int,
+        "the longest time for which shards can have taken no writes: from the failure until they were known to take"
+        " writes again. 0 if that was not recorded",
+    ]
     has_failed_writes: Annotated[bool, "nodes counted writes that failed or were overdue"]
     may_have_failed_writes: Annotated[
         bool,
@@ -107,8 +112,8 @@ class Impact(TypedDict):
     ]
     stops: Annotated[
         int,
-        "shards stopped taking writes, or came to be at risk, at least this many times. `no_writes_ms` and"
-        " `unknown_ms` are totals over all these times. 0 if that never happened, or was not recorded",
+        "shards stopped taking writes, or came to be at risk, at least this many times. The durations are"
+        " totals over all these times. 0 if that never happened, or was not recorded",
     ]
 
 

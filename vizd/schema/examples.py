@@ -98,6 +98,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
             "may_have_lost_data": False,
             "unknown_shards": 0,
             "unknown_ms": 0,
+            "outage_ms": 4500,
             "has_failed_writes": False,
             "may_have_failed_writes": False,
             "stops": 1,

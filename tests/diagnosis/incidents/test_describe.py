@@ -35,6 +35,7 @@ class DescribeTests(ScriptedTests):
             {
                 "shards": 4,
                 "no_writes_ms": 7_150,
+                "outage_ms": 7_150,
                 "stops": 1,
                 "may_have_lost_data": False,
                 "unknown_shards": 0,

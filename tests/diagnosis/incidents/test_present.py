@@ -80,7 +80,7 @@ class PresentTests(SynchronousTestCase):
         self.store(SilenceRequest(60_000, (2,), "new disk").to_mark())
         silence = {"nodes": [2], "about": "node 2", "from_ms": 3_050, "until_ms": 63_050, "reason": "new disk"}
         silence |= {"id": "54db8dd3", "by": None}
-        self.assertEqual(self.summary(), before | {"silences": [silence]})
+        self.assertEqual(self.summary(), before | {"silences": [silence], "at_ms": 3_050})
 
     def test_a_silence_ends_although_no_window_is_stored(self) -> None:
         self.store(SilenceRequest(10_000).to_mark())

@@ -39,10 +39,11 @@ class ReportTests(SynchronousTestCase):
     def test_a_real_outage_has_its_summary_impact_steps_changes_and_advice(self) -> None:
         [incident] = played("norikv/two-killed").incidents.between(None, None)
         text = report(incident)
-        self.assertTrue(text.startswith("# Nodes 1 and 3 died.\n\n6 shards took no writes for up to 35 s.\n"), text)
+        # The clients of this recording could not write for 37.7 s.
+        self.assertTrue(text.startswith("# Nodes 1 and 3 died.\n\n6 shards took no writes for up to 39 s.\n"), text)
         for line in (
             "- Ended: 2025-12-06 05:48:06.2 UTC, after 1 min",
-            "- 6 shards took no writes for up to 35.0 s.",
+            "- 6 shards took no writes for up to 39.8 s.",
             "- Shards involved: 0, 1, 2, 3, 4 and 5.",
             "| 2025-12-06 05:47:12.9 | 6.9 s | Swim confirmed node 1 as dead. |",
             "- elections: 0 → 4 a minute",

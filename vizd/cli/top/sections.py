@@ -143,6 +143,8 @@ def _past_impact(model: Model, impact: Impact) -> Impact:
     if model.at_risk:
         impact["unknown_shards"] = 0
         impact["unknown_ms"] = 0
+    if model.shards_by_writes("no") or model.at_risk:
+        impact["outage_ms"] = 0
     return impact
 
 

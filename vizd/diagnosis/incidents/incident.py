@@ -21,6 +21,7 @@ __all__ = [
     "Advice",
     "Change",
     "CriticalProblem",
+    "CurrentProblem",
     "Effect",
     "Headline",
     "Impact",
@@ -123,6 +124,8 @@ class Impact:
         may have worked.
     :ivar is_forecast: it has critical problems, and all of them only foresee harm.
     :ivar is_upper_limit: an outage may have ended earlier than these times say, while the daemon did not run.
+    :ivar outage_ms: as ``no_writes_ms``, for the whole outage and ``in_outage_ms``.
+    :ivar in_outage_ms: since when a shard may take no writes; ``None`` if all have recovered.
     """
 
     shards: int = 0
@@ -140,6 +143,8 @@ class Impact:
     may_have_failed_writes: bool = False
     is_forecast: bool = False
     is_upper_limit: bool = False
+    outage_ms: int = 0
+    in_outage_ms: int | None = None
 
     def __post_init__(self) -> None:
         # The incidents that release 1.1.0 has stored have only ``has_failed_writes``.
@@ -163,6 +168,13 @@ class CriticalProblem(NamedTuple):
     may_lose_data: bool
 
 
+class CurrentProblem(NamedTuple):
+    """A problem whose condition holds now. ``node`` is ``None`` if it is about a shard, or about the whole cluster."""
+
+    node: int | None
+    severity: str
+
+
 @dataclass(frozen=True, slots=True)
 class Headline:
     """What the summary needs to know about an incident. Clients do not receive it.
@@ -182,13 +194,15 @@ class Headline:
     :ivar is_recurring: writes keep stopping, so a recovery does not count yet.
     :ivar stop_ms: the start of the longest stop that a shard has now; 0 if all take writes.
     :ivar sentences: the parts of ``Incident.rest``.
-    :ivar down_nodes: the nodes that are dead or missing.
+    :ivar down_nodes: the nodes that are dead, missing or displaced.
     :ivar away_nodes: these, and those that may turn out to be; ``None`` if an older daemon has stored the incident.
     :ivar cut_nodes: the nodes that ``clause`` is about, if all of them are partitioned.
     :ivar past_clause: replaces a held ``clause`` when one of ``cut_nodes`` is back.
     :ivar looping_nodes: the nodes that are in a restart loop, whether or not they run now.
     :ivar critical_problems: those that last, without duplicates; ``None`` if an older daemon has stored the incident.
     :ivar is_end_unknown: the problems may have ended before ``ended_ms``, while the daemon did not run.
+    :ivar current_problems: without duplicates; ``None`` if an older daemon has stored the incident.
+    :ivar overdue_flushes: the keys of their problems, if no data is lost provided that these flushes finish.
     """
 
     clause: str = ""
@@ -212,6 +226,8 @@ class Headline:
     looping_nodes: tuple[int, ...] = ()
     critical_problems: tuple[CriticalProblem, ...] | None = None
     is_end_unknown: bool = False
+    current_problems: tuple[CurrentProblem, ...] | None = None
+    overdue_flushes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -332,6 +348,9 @@ class Incident:
         if impact.at_risk_ms is not None:
             unknown_ms = impact.unknown_ms + max(0, at_ms - impact.at_risk_ms)
             impact = replace(impact, unknown_ms=unknown_ms, at_risk_ms=at_ms)
+        if impact.in_outage_ms is not None:
+            outage_ms = impact.outage_ms + max(0, at_ms - impact.in_outage_ms)
+            impact = replace(impact, outage_ms=outage_ms, in_outage_ms=at_ms)
         if impact is self.impact:
             return self
         return replace(self, impact=impact)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem, nodes_of, shards_of
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.nodes.members import SILENCE_MS
+from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS
 from vizd.diagnosis.verdicts.phrases import shard_count
 from vizd.diagnosis.verdicts.status import STOPPED_REASONS, Statuses, WritesReason
 

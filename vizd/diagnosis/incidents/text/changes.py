@@ -14,6 +14,7 @@ from vizd.diagnosis.incidents.incident import Change
 from vizd.diagnosis.incidents.tracking.record import Measured
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
+from vizd.diagnosis.verdicts.nodes.members import UNSEEN
 
 __all__ = [
     "ELECTIONS",
@@ -23,6 +24,7 @@ __all__ = [
     "PRESSURE",
     "REQUESTS",
     "SHARDS_LED",
+    "count_led_shards",
     "current_changes",
     "describe_change",
     "has_changed_by",
@@ -78,11 +80,18 @@ def current_changes(changes: Iterable[Measured], cluster: Cluster) -> list[Measu
     """Return the changes with the present numbers of led shards, which clients show beside other counts."""
     current = []
     for change in changes:
-        if change.measure == SHARDS_LED:
-            current.append(replace(change, now=cluster.statuses.shards_by_leader[change.node]))
-        else:
+        if change.measure != SHARDS_LED:
             current.append(change)
+        elif (led := count_led_shards(cluster, change.node)) is not None:
+            current.append(replace(change, now=led))
     return largest_changes(current)
+
+
+def count_led_shards(cluster: Cluster, node: int | None) -> int | None:
+    """Return how many shards a node leads; ``None`` if that is not known, because it sends no data and may run."""
+    if node is None or cluster.members.liveness(node) == UNSEEN:
+        return None
+    return cluster.statuses.shards_by_leader[node]
 
 
 def describe_change(measured: Measured, labels: Labels) -> Change:

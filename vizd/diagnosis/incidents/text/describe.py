@@ -8,8 +8,18 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+import msgspec
+
 from vizd.diagnosis.findings.case import OVER
-from vizd.diagnosis.incidents.incident import Advice, CriticalProblem, Effect, Headline, Impact, Incident
+from vizd.diagnosis.incidents.incident import (
+    Advice,
+    CriticalProblem,
+    CurrentProblem,
+    Effect,
+    Headline,
+    Impact,
+    Incident,
+)
 from vizd.diagnosis.incidents.text.advice import past_advice, present_advice
 from vizd.diagnosis.incidents.text.affected import AffectedShards
 from vizd.diagnosis.incidents.text.cause import Cause, main_absences, past_cause, present_cause
@@ -24,7 +34,7 @@ from vizd.diagnosis.incidents.text.effects import (
 from vizd.diagnosis.incidents.text.node_advice import lost_majorities, may_be_locked_out
 from vizd.diagnosis.incidents.text.steps import steps_of
 from vizd.diagnosis.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
-from vizd.diagnosis.incidents.tracking.absence import EXPIRED, Absence
+from vizd.diagnosis.incidents.tracking.absence import EXPIRED, SUSPECTED, Absence
 from vizd.diagnosis.incidents.tracking.impact import impact_clauses, impact_of
 from vizd.diagnosis.incidents.tracking.problem import (
     CRITICAL,
@@ -158,6 +168,7 @@ def _involved_shards(record: Record, absences: Sequence[Absence]) -> list[int]:
 
 def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence]) -> _Parts:
     lasting = record.lasting
+    cause = cause._replace(absences=[_as_it_seems(cluster, absence) for absence in cause.absences])
     affected = AffectedShards.of_problems(cluster, lasting, cause.absences)
     rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
     impact = impact_of(record, cluster.statuses)
@@ -169,7 +180,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     hold_ms = 0 if is_urgent else _hold_ms(cause.absences, text)
     long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
     at_risk_now = max(impact.at_risk_now, len(long_at_risk))
-    down = nodes_of(each for each in lasting if each.traits.is_absence and each.rule_class.severity == CRITICAL)
+    critical = [problem for problem in lasting if problem.rule_class.severity == CRITICAL]
+    down = nodes_of(problem for problem in critical if problem.traits.is_absence or problem.traits.is_displacement)
     # A node that has left can go missing only while the cluster starts after an orderly stop.
     is_starting = cluster.members.planned_start_ends_ms(cluster.members.evidence) is not None
     harmless_kinds = (PARTITIONED,) if is_starting else (PARTITIONED, LEFT)
@@ -191,7 +203,9 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         looping_nodes=tuple(sorted(looping)),
         cut_nodes=tuple(absence.node for absence in text.absences if text.past_title),
         past_clause=text.past_title,
-        critical_problems=_critical_problems(lasting),
+        critical_problems=_critical_problems(critical),
+        current_problems=_current_problems(lasting),
+        overdue_flushes=_overdue_flushes(record),
     )
     return _Parts(
         cause=rule,
@@ -206,8 +220,28 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     )
 
 
-def _critical_problems(lasting: Sequence[Problem]) -> tuple[CriticalProblem, ...]:
-    critical = (problem for problem in lasting if problem.rule_class.severity == CRITICAL)
+def _as_it_seems(cluster: Cluster, absence: Absence) -> Absence:
+    """Return an absence for the sentences about the present. Those about a frozen node must not blame the network."""
+    if absence.kind == PARTITIONED and cluster.members.seems_frozen(absence.node):
+        return msgspec.structs.replace(absence, kind=SUSPECTED)
+    return absence
+
+
+def _current_problems(lasting: Sequence[Problem]) -> tuple[CurrentProblem, ...]:
+    described = (CurrentProblem(each.node, each.rule_class.severity) for each in lasting if not each.has_ceased)
+    return tuple(dict.fromkeys(described))
+
+
+def _overdue_flushes(record: Record) -> tuple[str, ...]:
+    """Return the keys of the problems whose recovery would show that no data is lost; none if that can't happen."""
+    losses = [problem for problem in record.problems if problem.traits.may_lose_data and not problem.has_kept_data]
+    are_undecided = all(problem.to_ms is None and problem.traits.recovery_keeps_data for problem in losses)
+    if not are_undecided or any(record.dropped_losses.values()):
+        return ()
+    return tuple(problem.key for problem in losses)
+
+
+def _critical_problems(critical: Sequence[Problem]) -> tuple[CriticalProblem, ...]:
     described = (CriticalProblem(each.node, each.traits.is_forecast, each.traits.may_lose_data) for each in critical)
     return tuple(dict.fromkeys(described))
 
@@ -312,6 +346,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
         away_nodes=(),
         critical_problems=(),
+        current_problems=(),
         is_end_unknown=last_problem.is_end_unknown,
     )
     check = past_advice(cluster, cause.rule, cause.problems, text.absences)

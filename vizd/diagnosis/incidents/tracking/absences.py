@@ -22,7 +22,7 @@ from vizd.diagnosis.incidents.tracking.absence import (
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.handovers import Handover, Handovers
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.nodes.members import GONE, Members
+from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.diagnosis.verdicts.status import (
@@ -238,8 +238,8 @@ class Absences:
         """Return the links that were already reported as broken when a node went away, by others or by itself."""
         members = self._cluster.members
         reports = list(members.reports.about(node).values())
-        # That it still misses a node that has ended or left long ago shows no partition.
-        reports += [report for report in members.reports.by(node).values() if members.liveness(report.node) != GONE]
+        # That it misses a node which sends no data either shows no partition.
+        reports += [report for report in members.reports.by(node).values() if members.is_talking(report.node)]
         return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
 
     def _add_link(self, report: Report) -> None:

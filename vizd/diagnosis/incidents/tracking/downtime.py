@@ -19,6 +19,8 @@ __all__ = ["Backlog", "Downtime"]
 
 _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
+_SUSPECTED_MS = 6_000
+"""Swim suspects a node within this time of its failure."""
 _KEPT_MS = 600_000
 """The evidence is kept for this time after the start, because a finding can close minutes after its condition."""
 
@@ -131,33 +133,56 @@ class Downtime:
 
     def missed_ms(self, node: int) -> int | None:
         """Return when a node went away in the downtime; ``None`` if it has not, or has sent data since."""
+        return self.backlog.missed_ms.get(node) if self._is_unheard(node) else None
+
+    def _lost_ms(self, node: int) -> int | None:
+        """Return when a node went away just before the downtime, or in it; ``None`` if nothing shows that."""
         member = self._cluster.members.get(node)
-        if member is None or member.heard_ms > self.backlog.from_ms:
-            return None
-        return self.backlog.missed_ms.get(node)
+        if member is None or member.away_ms is None or member.stream not in (CLOSED, SILENT):
+            return self.missed_ms(node)
+        # The daemon has seen this itself, but was stopped before a finding about the shards could open.
+        was_just_before = self.backlog.from_ms - _CATCH_UP_MS <= member.stream_ms <= self.backlog.from_ms
+        has_not_returned = node not in self.backlog.last_alive_ms
+        return member.away_ms if was_just_before and has_not_returned else self.missed_ms(node)
+
+    def _is_unheard(self, node: int) -> bool:
+        """Return whether a node has sent no data since the downtime began."""
+        member = self._cluster.members.get(node)
+        return member is not None and member.heard_ms <= self.backlog.from_ms
 
     def _was_down_throughout(self, node: int) -> bool:
         """Return whether a node is down, and nothing has shown it alive since the downtime began."""
-        member = self._cluster.members.get(node)
         status = self._cluster.statuses.nodes.get(node)
-        if member is None or status is None or not status.is_down:
-            return False
-        return member.heard_ms <= self.backlog.from_ms and node not in self.backlog.last_alive_ms
+        is_down = status is not None and status.is_down
+        return is_down and self._is_unheard(node) and node not in self.backlog.last_alive_ms
+
+    def _has_written_since(self, shard: int) -> bool:
+        return self._cluster.shards.evidence[shard].leadership.committed_s * 1_000 >= self.backlog.to_ms
 
     def _stop_ms(self, shard: int) -> int | None:
-        """Return when a shard stopped in the downtime because nodes went away; ``None`` if nothing shows that."""
+        """Return when a shard stopped around the downtime because nodes went away; ``None`` if nothing shows that."""
         status = self._cluster.statuses.shards.get(shard)
         if status is None:
             return None
-        missed = {node: at_ms for node in status.replicas if (at_ms := self.missed_ms(node)) is not None}
-        away = missed.keys() | filter(self._was_down_throughout, status.replicas)
+        lost = {node: at_ms for node in status.replicas if (at_ms := self._lost_ms(node)) is not None}
+        away = lost.keys() | filter(self._was_down_throughout, status.replicas)
         has_lost_majority = 2 * len(away) >= len(status.replicas)
-        if not missed or not (has_lost_majority or status.latest_leader in missed):
+        if not lost or not (has_lost_majority or status.latest_leader in lost) or self._has_written_since(shard):
             return None
-        has_written_since = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000 >= self.backlog.to_ms
-        if has_written_since:
-            return None
-        return max(*missed.values(), self.backlog.last_write_ms.get(shard, 0))
+        return max(*lost.values(), self.backlog.last_write_ms.get(shard, 0))
+
+    def earliest_stop_ms(self, shard: int, noticed_ms: int) -> int:
+        """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
+        backlog = self.backlog
+        replicas = self._cluster.statuses.shards[shard].replicas
+        if backlog.covers(noticed_ms):
+            possible_ms = noticed_ms - _SUSPECTED_MS
+        elif backlog.is_catching_up(noticed_ms) and any(map(self._is_unheard, replicas)):
+            possible_ms = backlog.from_ms
+        else:
+            return noticed_ms
+        written_ms = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000
+        return min(noticed_ms, max(possible_ms, backlog.from_ms, backlog.last_write_ms.get(shard, 0), written_ms))
 
     # What has ended in the downtime.
 
@@ -203,7 +228,7 @@ class Downtime:
 
     def date_starts(self, record: Record) -> None:
         """Move the starts of new outages into the downtime. Call it before their time is counted."""
-        if not self.backlog.missed_ms:
+        if not self.backlog.to_ms:
             return
         for problem in record.lasting:
             if problem.traits.is_outage and problem.shard is not None and self.backlog.is_catching_up(problem.from_ms):

@@ -17,7 +17,7 @@ from vizd.diagnosis.findings.case import OVER, CaseChange
 from vizd.diagnosis.findings.rule import Rule
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.absences import Absences
-from vizd.diagnosis.incidents.tracking.problem import Problem
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.incidents.tracking.related import TOGETHER_MS, IncidentIndex
 from vizd.diagnosis.incidents.tracking.suspects import Suspects
@@ -246,16 +246,23 @@ class Groups:
     def adopt_further_failures(self) -> None:
         """If a node has just gone away and a shard stops, add it to the incident about another replica of that shard.
 
-        Its own finding opens only after some seconds. The notification about the outage must name it already.
+        Its own finding opens only after some seconds, and is at first a warning with an incident of its own. The
+        notification about the outage must name the node already.
         """
         statuses = self._cluster.statuses
         if not (statuses.shards_at_risk or statuses.stopped_count):
             return
         for absence in self._absences.newest.values():
-            if absence.end is None and absence.incident is None:
-                record = self._record_about_absence_of(self._peers_in_outage(absence.node))
-                if record is not None:
-                    record.add_absence(absence)
+            own = self.records.get(absence.incident or "")
+            if absence.end is not None or (own is not None and own.severity == CRITICAL):
+                continue
+            record = self._record_about_absence_of(self._peers_in_outage(absence.node) - {absence.node})
+            if record is None:
+                continue
+            if own is None:
+                record.add_absence(absence)
+            elif record.severity == CRITICAL:
+                self._merge([record, own])
 
     def _peers_in_outage(self, node: int) -> set[int]:
         """Return the replicas of those shards of a node that take no writes, or probably none."""

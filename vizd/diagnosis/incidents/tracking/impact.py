@@ -10,20 +10,23 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
-from vizd.diagnosis.verdicts.phrases import duration_text, inflected, shard_count
+from vizd.diagnosis.verdicts.phrases import duration_text, shard_count
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
 from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of", "impact_sentences"]
 
-_MIN_RISK_MS = 1_000
-"""A shorter time at risk beside a stop would read as "0 s"."""
+_EXACT_MS = 1_000
+"""If a single shard has stopped for certain in all of its outage but this time, the duration needs no "up to"."""
+_CAUSE_MS = 30_000
+"""An outage is noticed within this time of the failure that has caused it."""
 
 
-def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
+def count_outages(record: Record, statuses: Statuses, downtime: Downtime, now_ms: int) -> None:
     """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
     record.has_failed_writes |= any(each.rule_class.shows_failed_writes(each.values) for each in record.problems)
     has_had_outage = bool(record.stopped_shards or record.risk_shards)
@@ -48,6 +51,34 @@ def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     record.time_stopped = record.time_stopped.follow(stopped_since_ms, now_ms)
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in current], now_ms)
+    _count_whole_outage(record, current, downtime, now_ms)
+
+
+def _count_whole_outage(
+    record: Record, current: Sequence[tuple[Problem, ShardStatus]], downtime: Downtime, now_ms: int
+) -> None:
+    """Count the time from the failure that has stopped a shard until the shard is known to take writes again."""
+    if not current:
+        record.time_in_outage = record.time_in_outage.follow((), now_ms)
+        return
+    failures_ms = _failures_ms(record)
+    starts_ms = []
+    for problem, status in current:
+        noticed_ms = problem.current_from_ms
+        causes_ms = [failures_ms[node] for node in status.replicas if node in failures_ms]
+        # The shard has worked without the replicas that failed earlier.
+        cause_ms = max((at_ms for at_ms in causes_ms if 0 <= noticed_ms - at_ms <= _CAUSE_MS), default=noticed_ms)
+        starts_ms.append(min(cause_ms, downtime.earliest_stop_ms(status.shard, noticed_ms)))
+    record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=min(starts_ms)))
+
+
+def _failures_ms(record: Record) -> dict[int, int]:
+    """Return since when each node of an incident is away, or stores no writes."""
+    starts_ms = [(absence.node, absence.since_ms) for absence in record.absences if absence.end is None]
+    failures = (each for each in record.lasting if each.is_failure_of_storage or each.rule_class.stops_engine)
+    starts_ms += [(problem.node, problem.current_from_ms) for problem in failures if problem.node is not None]
+    # The earliest time of a node comes last, and so stays.
+    return dict(sorted(starts_ms, reverse=True))
 
 
 def _is_unknown_by_interruption(status: ShardStatus, statuses: Statuses) -> bool:
@@ -62,6 +93,7 @@ def _add_earlier_spells(record: Record, problem: Problem) -> None:
         return
     record.outages = join_spans([*record.outages, *problem.earlier])
     spells = Stopwatch.of_spans(problem.earlier)
+    record.time_in_outage = record.time_in_outage.including(spells)
     if problem.traits.writes_reason is None:
         record.time_at_risk = record.time_at_risk.including(spells)
     else:
@@ -101,6 +133,7 @@ def drop_disproved_risks(record: Record, shards: Mapping[int, Shard]) -> bool:
     record.drop({problem for problem in record.problems if problem.traits.is_outage and problem.shard in disproved})
     if not record.risk_shards:
         record.time_at_risk = Stopwatch()
+        record.time_in_outage = Stopwatch()
         record.outages = []
         record.most_stops = 0
     return bool(disproved)
@@ -125,6 +158,8 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         stopped_now=sum(status.is_stopped for status in status_by_shard.values()),
         at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
         outages=tuple(record.outages),
+        outage_ms=record.time_in_outage.total_ms,
+        in_outage_ms=record.time_in_outage.running_since_ms,
         has_failed_writes=record.has_failed_writes,
         may_have_failed_writes=any(rule.traits.fails_writes or rule.traits.fails_some_writes for rule in rules),
         is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
@@ -138,21 +173,28 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
 
     :param format_duration: receives milliseconds.
     """
-    in_all = " in all" if impact.stops > 1 else ""
+    # An incident that an older daemon has stored has only the two other times. They overlap if further shards count.
+    parts_ms = (impact.no_writes_ms, impact.unknown_ms)
+    outage_ms = max(impact.outage_ms, max(parts_ms) if impact.unknown_shards else sum(parts_ms))
+    counted_ms = impact.no_writes_ms if impact.shards else impact.unknown_ms
     # The shards can have stopped for different times.
-    limit = "at most " if impact.is_upper_limit else "[|up to ]"
-    if impact.shards:
-        stopped_for = format_duration(impact.no_writes_ms) + in_all
-        yield shard_count(f"{{shards}} took no writes for {limit}{stopped_for}", impact.shards)
+    is_exact = impact.shards + impact.unknown_shards == 1 and outage_ms - counted_ms < _EXACT_MS
+    limit = "" if is_exact else "up to "
+    if impact.is_upper_limit:
+        limit = "at most "
+    in_all = " in all" if impact.stops > 1 else ""
+    duration = f"for {limit}{format_duration(outage_ms)}{in_all}"
 
-    at_risk_for = format_duration(impact.unknown_ms) + in_all
-    if impact.unknown_shards and impact.may_have_failed_writes:
-        yield shard_count(f"writes to {{shards}} may have failed for {limit}{at_risk_for}", impact.unknown_shards)
+    if impact.shards and impact.unknown_shards:
+        further = "writes to {:,} more may have failed" if impact.may_have_failed_writes else "{:,} more probably none"
+        stopped = shard_count("{shards} took no writes", impact.shards)
+        yield f"{stopped}, and {further.format(impact.unknown_shards)}, {duration}"
+    elif impact.shards:
+        yield shard_count(f"{{shards}} took no writes {duration}", impact.shards)
+    elif impact.unknown_shards and impact.may_have_failed_writes:
+        yield shard_count(f"writes to {{shards}} may have failed {duration}", impact.unknown_shards)
     elif impact.unknown_shards:
-        yield shard_count(f"{{shards}} probably took no writes for {limit}{at_risk_for}", impact.unknown_shards)
-    elif impact.unknown_ms >= _MIN_RISK_MS:
-        # Each shard that was at risk has also stopped, so the first clause has counted it.
-        yield inflected(f"writes had probably also stopped for {limit}{at_risk_for}", impact.shards)
+        yield shard_count(f"{{shards}} probably took no writes {duration}", impact.unknown_shards)
 
     if impact.stops > 1:
         yield f"this happened at least {impact.stops:,} times"

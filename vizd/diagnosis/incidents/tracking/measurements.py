@@ -10,13 +10,20 @@ of the whole cluster is only the measure.
 from collections import Counter
 from collections.abc import Iterator
 
-from vizd.diagnosis.incidents.text.changes import ELECTIONS, SHARDS_LED, has_changed_by, largest_changes
+from vizd.diagnosis.incidents.text.changes import (
+    ELECTIONS,
+    SHARDS_LED,
+    count_led_shards,
+    has_changed_by,
+    largest_changes,
+)
 from vizd.diagnosis.incidents.tracking.handovers import NOTICED_MS
 from vizd.diagnosis.incidents.tracking.problem import nodes_of
 from vizd.diagnosis.incidents.tracking.record import Measured, Record
 from vizd.diagnosis.incidents.tracking.storage_measures import STORAGE_MEASURES, StorageReader
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.status import ShardStatus, is_new_election
+from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["Measurements"]
 
@@ -109,6 +116,9 @@ class Measurements:
     def compare(self, record: Record) -> None:
         """Store in a record how the newest values differ from its baseline, and when to compare them again."""
         now_ms = self._cluster.time.now_ms
+        # After a start, the daemon knows the newest values only when the nodes have reconnected.
+        if any(status.stream == INTERRUPTED for status in self._cluster.statuses.nodes.values()):
+            return
         # This part of the baseline needs the absences, which can join the incident later.
         if record.absences and SHARDS_LED not in record.baseline:
             away_nodes = {absence.node for absence in record.absences}
@@ -142,7 +152,9 @@ class Measurements:
             new_leaders = {leader for absence in record.absences for leader in absence.new_leaders.values()}
             for node in sorted(new_leaders):
                 before = baseline.get(_node_key(SHARDS_LED, node), 0)
-                yield Measured(SHARDS_LED, node, before, now=self._cluster.statuses.shards_by_leader[node])
+                led = count_led_shards(self._cluster, node)
+                if led is not None:
+                    yield Measured(SHARDS_LED, node, before, now=led)
 
 
 def _node_key(measure: str, node: int) -> str:

@@ -73,6 +73,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar risk_shards: all shards that have been at risk in it.
     :ivar no_writes_ms: with ``stopped_ms``, ``resumed_ms`` and ``stopped_spans``, the stored ``time_stopped``.
     :ivar unknown_ms: with ``at_risk_ms``, ``risk_resumed_ms`` and ``risk_spans``, the stored ``time_at_risk``.
+    :ivar time_in_outage: covers these two, and the time in which an outage was not noticed yet or its end not proved.
     :ivar outages: the times in which shards took no writes or were at risk, in order.
     :ivar most_stops: the most stops of one shard. Those of several shards can overlap, and then are one of ``outages``.
     :ivar has_failed_writes: one of its problems has shown that writes have failed.
@@ -128,6 +129,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     stopped_spans: tuple[tuple[int, int], ...] = ()
     risk_spans: tuple[tuple[int, int], ...] = ()
     response: Response = msgspec.field(default_factory=Response)
+    time_in_outage: Stopwatch = Stopwatch()
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -205,6 +207,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         """Take back the time without writes, or at risk, that was counted after an instant."""
         self.time_stopped = self.time_stopped.until(end_ms)
         self.time_at_risk = self.time_at_risk.until(end_ms)
+        self.time_in_outage = self.time_in_outage.until(end_ms)
         earlier = [(from_ms, to_ms) for from_ms, to_ms in self.outages if from_ms < end_ms]
         self.outages = [(from_ms, earliest(to_ms, end_ms)) for from_ms, to_ms in earlier]
 
@@ -264,6 +267,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.time_stopped = self.time_stopped.including(other.time_stopped)
         self.risk_shards |= other.risk_shards
         self.time_at_risk = self.time_at_risk.including(other.time_at_risk)
+        self.time_in_outage = self.time_in_outage.including(other.time_in_outage)
         self.outages = join_spans([*self.outages, *other.outages])
         self.most_stops = max(self.most_stops, other.most_stops)
         self.has_failed_writes |= other.has_failed_writes
