@@ -113,7 +113,7 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
             cause.append(_Reason(outage))
         if not recent:
             causes.append([_Reason(outage)])
-    # A leader of NoriKV waits for all its followers. So if the clients stop when a replica fails, that may be an outage.
+    # A leader of NoriKV waits for all its followers. So clients that stop when a replica fails look like an outage.
     for fault in story.faults:
         idle_spans = [idle for idle in story.idle if abs(idle.from_s - fault.at_s) <= _BLOCKED_S]
         if fault.kind in _BLOCKING:

@@ -146,7 +146,7 @@ class _Player(Simulation):
             settings=Settings(),
             source=LogSource(self.folds, staleness=lambda: None, alarm=StaleAlarm("host")),
             store=self._store,
-            receivers=self._receivers,
+            receivers=lambda: self._receivers,
             transport=self._transport,
             clocks=Clocks(Clock(), monotonic=lambda: self._now_s, wall_ms=lambda: self.now_ms),
             on_start=lambda _: None,

@@ -71,11 +71,11 @@ class Alerts:
     def needs_end(self, notice: Notice) -> bool:
         """Return whether the end of a notice is worth any request."""
         knowledge = self._knowledge(notice)
-        # An incident that was over within a silence is never sent.
-        return knowledge.attempted != NOTHING or not knowledge.is_muted
+        # An incident that was over within a silence is never sent, unless its loss of data remains.
+        return knowledge.attempted != NOTHING or not knowledge.is_muted or notice.may_have_lost_data
 
     def has_missed_loss(self, notice: Notice) -> bool:
-        """Return whether an incident with lost data has ended before it could open the alert that outlasts it."""
+        """Return whether an incident with lost data has ended before it could ring, and may ring now."""
         return False
 
     def mentions_open_loss(self, *, has_pager: bool) -> bool:
@@ -133,13 +133,14 @@ class _PagerAlerts(Alerts):
 
     def needs_end(self, notice: Notice) -> bool:
         awaits_unknown = notice.is_lost and bool(self._knowledge(notice).alerts)
-        return awaits_unknown or bool(self.to_close(notice)) or self.has_missed_loss(notice)
+        return awaits_unknown or bool(self.to_close(notice)) or self._has_untold_loss(notice)
 
     def has_missed_loss(self, notice: Notice) -> bool:
-        knowledge = self._knowledge(notice)
-        has_ended_with_loss = notice.level == ENDED and notice.may_have_lost_data and not notice.is_lost
-        is_told = knowledge.confirmed.may_have_lost_data or knowledge.is_muted
-        return self._leaves_loss_open and has_ended_with_loss and not is_told
+        return self._has_untold_loss(notice) and not self._knowledge(notice).is_muted
+
+    def _has_untold_loss(self, notice: Notice) -> bool:
+        has_ended_with_loss = notice.level == ENDED and notice.may_have_lost_data
+        return has_ended_with_loss and not self._knowledge(notice).confirmed.may_have_lost_data
 
     def mentions_open_loss(self, *, has_pager: bool) -> bool:
         return self._leaves_loss_open

@@ -1,6 +1,6 @@
 """What notifications depend on beside the incidents: the options of the daemon, and the situation at each tick."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 
 from vizd.diagnosis.notify.basis import Basis
@@ -68,3 +68,7 @@ class Situation:
     def are_all_silenced(self, nodes: Collection[int]) -> bool:
         """Return whether the silences for nodes cover an incident with these nodes. They cover none without nodes."""
         return bool(nodes) and self.silenced_nodes.issuperset(nodes)
+
+    def unsilenced(self, nodes: Iterable[int]) -> set[int]:
+        """Return those of some nodes that no silence covers."""
+        return set() if self.is_silenced else set(nodes) - self.silenced_nodes

@@ -13,7 +13,9 @@ from vizd.diagnosis.incidents.incident import Impact, Incident
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.inputs import Situation
+from vizd.diagnosis.notify.planned_work import PlannedWork
 from vizd.diagnosis.notify.relapse import Danger, RelapseDetector
+from vizd.diagnosis.notify.slow_flushes import SlowFlushes
 from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, Outage, Stake, level_of
 from vizd.diagnosis.verdicts.phrases import duration_text
 
@@ -70,7 +72,7 @@ class Notice(msgspec.Struct):
     :ivar is_ending: its problems are over.
     :ivar is_lost: it has ended because the log does not have it any more.
     :ivar has_timed_out: it has ended without evidence of a recovery, as when a node was away for too long.
-    :ivar ended_s: when the notifier learnt of its end.
+    :ivar ended_s: when the notifier learnt of its end, or when the silence ended that has held that back.
     :ivar knowledge: that of each receiver, by its key.
     :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
     :ivar is_only_possible: see ``Impact``.
@@ -83,6 +85,11 @@ class Notice(msgspec.Struct):
     :ivar merged_ids: the incidents with a notice that have become a part of this one, and so get no end of their own.
     :ivar basis: that of the last daemon that has found the incident; ``None`` if it is not known.
     :ivar found_seq: up to which window that daemon had read the log.
+    :ivar planned_work: decides whether the silences for nodes cover it.
+    :ivar slow_flushes: decides whether an overdue flush counts for ``may_have_lost_data``.
+    :ivar is_silenced: the whole cluster was silenced at the last tick, also if that was before a restart.
+    :ivar away_nodes: those of the newest version of the incident.
+    :ivar failed_nodes: these, and the nodes that have a critical problem or are on a side of a partition.
     """
 
     id: str
@@ -111,6 +118,11 @@ class Notice(msgspec.Struct):
     merged_ids: tuple[str, ...] = ()
     basis: Basis | None = None
     found_seq: int = 0
+    planned_work: PlannedWork = msgspec.field(default_factory=PlannedWork)
+    slow_flushes: SlowFlushes = msgspec.field(default_factory=SlowFlushes)
+    is_silenced: bool = False
+    away_nodes: frozenset[int] = frozenset()
+    failed_nodes: frozenset[int] = frozenset()
 
     @property
     def incident_id(self) -> str:
@@ -158,7 +170,7 @@ class Notice(msgspec.Struct):
         return f"norikv-vizd-{digest[:20]}"
 
     def update(self, incident: Incident, now_s: float, log_ms: int = 0) -> None:
-        """Process a new version of the incident. ``log_ms`` is the time of the log at ``now_s``; 0: not known."""
+        """Process a new version of the incident. ``log_ms`` is the time of the log at the last tick."""
         impact = incident.impact
         # After a long calm, ``follow_relapse`` decides whether harm counts, because that depends on the silences.
         if not self.relapses.awaits_relapse:
@@ -174,7 +186,7 @@ class Notice(msgspec.Struct):
         self.severity = max(self.severity or incident.severity, incident.severity, key=level_of)
         self.nodes = incident.nodes
         self.shards = incident.shards
-        self.may_have_lost_data = impact.may_have_lost_data
+        self.follow_loss(incident, now_s)
         self.is_only_possible = impact.is_only_possible
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
         # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.
@@ -186,9 +198,15 @@ class Notice(msgspec.Struct):
         lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
         is_certain = impact.stopped_now > 0
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
+        self._follow_failures(incident)
+        self.raise_outage_if_due(now_s)
         self.title = incident.title
         self.lines = [*_impact_lines(incident), _time_line(incident)]
         self.advice = _advice_lines(incident)
+
+    def raise_outage_if_due(self, now_s: float) -> bool:
+        """Return whether the stake has risen. It waits in a silence, so an outage that is over by then is no news."""
+        return not self.is_silenced and self.outage.raise_stake_if_due(now_s)
 
     def _update_forecast(self, impact: Impact) -> None:
         if self.is_forecast and not impact.is_forecast:
@@ -197,6 +215,16 @@ class Notice(msgspec.Struct):
         # An incident that has done harm never becomes a forecast again. After a relapse, ``relapses`` takes this role.
         may_be_forecast = self.is_forecast or self.level < CRITICAL
         self.is_forecast = impact.is_forecast and may_be_forecast
+
+    def follow_loss(self, incident: Incident, now_s: float) -> None:
+        """Decide whether receivers have to know that writes may be lost."""
+        may_have_lost_data = incident.impact.may_have_lost_data
+        if self.may_have_lost_data and not may_have_lost_data:
+            is_told = any(knowledge.attempted.may_have_lost_data for knowledge in self.knowledge.values())
+            self.slow_flushes.is_known |= is_told
+        is_excused = self.slow_flushes.are_excused(incident.headline.overdue_flushes, now_s)
+        # A loss that counts already goes on counting while any flush is overdue.
+        self.may_have_lost_data = may_have_lost_data and (self.may_have_lost_data or not is_excused)
 
     def follow_relapse(self, incident: Incident, now_s: float, situation: Situation) -> None:
         """Raise the stake at a relapse. Call it before ``follow_nodes``, which notes the nodes in that message."""
@@ -212,11 +240,8 @@ class Notice(msgspec.Struct):
         away = incident.headline.away_nodes
         if away is None or self.level != CRITICAL:
             return
-        # This death would be a relapse, which counts only if it outlasts the silence.
-        if situation.is_silenced and self.relapses.awaits_relapse:
-            return
         looping = incident.headline.looping_nodes
-        named = (*away, *looping)
+        named = situation.unsilenced((*away, *looping))
         # The first critical message names these nodes. A stored notice may lack the list of them.
         before = dict.fromkeys(named) if self.reported_nodes is None else self.reported_nodes
         returns_s = {node: None if node in away else back_s or now_s for node, back_s in before.items()}
@@ -225,13 +250,26 @@ class Notice(msgspec.Struct):
             same_fault_s = _BACK_FROM_LOOP_S if node in looping else _BACK_S
             if back_s is None or now_s - back_s < same_fault_s:
                 reported[node] = back_s
-        unreported = set(named) - reported.keys() - situation.silenced_nodes
+        unreported = named - reported.keys()
         if unreported.intersection(incident.headline.down_nodes):
             self._add_setback(now_s)
         # The next message names all that are away, so nodes that fail together page once.
         if unreported and self.held_s is not None:
             reported |= dict.fromkeys(unreported)
         self.reported_nodes = reported
+
+    def _follow_failures(self, incident: Incident) -> None:
+        """Note whether a node has returned, and whether something has failed since."""
+        headline = incident.headline
+        away_nodes = frozenset(headline.away_nodes or ())
+        troubled_nodes = {problem.node for problem in headline.critical_problems or () if problem.node is not None}
+        failed_nodes = away_nodes.union(troubled_nodes, *incident.sides)
+        if failed_nodes - self.failed_nodes or away_nodes - self.away_nodes:
+            self.outage.is_mending = False
+        elif self.away_nodes - away_nodes:
+            self.outage.is_mending = True
+        self.away_nodes = away_nodes
+        self.failed_nodes = failed_nodes
 
     def _add_setback(self, now_s: float) -> None:
         self.setbacks += 1
@@ -309,6 +347,8 @@ class Notice(msgspec.Struct):
         else:
             self.is_forecast = stake.is_forecast
         self.setbacks = stake.setbacks
+        self.planned_work.unplanned_nodes |= part.planned_work.unplanned_nodes
+        self.slow_flushes.is_known |= part.slow_flushes.is_known
         if part.reported_nodes is not None:
             self.reported_nodes = part.reported_nodes | (self.reported_nodes or {})
         for receiver_key, knowledge in part.knowledge.items():

@@ -110,10 +110,11 @@ class Outbox:
         known = knowledge.confirmed
         is_outage = stake.shards > 0 or known.shards > 0 or stake.stops > known.stops
         concerns_users = is_outage or stake.may_have_lost_data
-        is_planned = situation.are_all_silenced(notice.nodes) and not concerns_users
+        is_planned = situation.are_all_silenced(notice.nodes) or notice.planned_work.is_silenced(situation)
         # Problems that were over when a silence ended must not wake anybody while their incident waits to end.
-        was_over_within_silence = knowledge.is_muted and notice.is_ending
-        is_muted = situation.is_silenced or is_planned or was_over_within_silence
+        is_over = notice.is_ending or not notice.planned_work.troubled_nodes
+        was_over_within_silence = knowledge.is_muted and is_over
+        is_muted = situation.is_silenced or ((is_planned or was_over_within_silence) and not concerns_users)
         if is_muted != knowledge.is_muted:
             knowledge.is_muted = is_muted
             self._on_change()
@@ -207,7 +208,8 @@ class Outbox:
         if self._alerts.has_missed_loss(notice):
             return News.END
         if notice.level == ENDED:
-            is_end_due = known.level != ENDED and self._alerts.takes_end(notice)
+            awaits_end_of_silence = knowledge.is_muted and knowledge.attempted == NOTHING
+            is_end_due = known.level != ENDED and self._alerts.takes_end(notice) and not awaits_end_of_silence
             return News.END if is_end_due else None
         if knowledge.is_muted or notice.held_s is not None:
             return None

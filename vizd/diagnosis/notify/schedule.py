@@ -222,14 +222,16 @@ class Schedule:
             self._note_change()
 
     def _update_notice(self, incident: Incident) -> None:
-        notice = self._state.notices.setdefault(incident.id, Notice(incident.id))
+        notice = self._state.notices.setdefault(
+            incident.id, Notice(incident.id, is_silenced=self._situation.is_silenced)
+        )
         stake_before = notice.stake
-        was_only_risk = notice.outage.is_only_risk
+        details_before = _stored_details(notice)
         notice.update(incident, self.now_s, self._situation.log_ms)
         self._versions[incident.id] = incident
         if notice.stake.is_worse_than(stake_before):
             self._hold(notice)
-        if notice.stake != stake_before or notice.outage.is_only_risk != was_only_risk:
+        if notice.stake != stake_before or _stored_details(notice) != details_before:
             self._note_change()
 
     def _merge(self, part_id: str, whole_id: str) -> None:
@@ -310,8 +312,11 @@ class Schedule:
         for outbox in self._outboxes:
             outbox.release_shared_alerts()
         for notice in list(self._state.notices.values()):
+            self._note_silence(notice)
             if notice.id in self._versions:
                 self._note_basis(notice)
+                self._advance_planned_work(notice, self._versions[notice.id])
+                self._advance_loss(notice, self._versions[notice.id])
                 self._advance_outage(notice, self._versions[notice.id])
                 self._advance_relapse(notice, self._versions[notice.id])
                 self._advance_nodes(notice, self._versions[notice.id])
@@ -320,6 +325,14 @@ class Schedule:
             if notice.level == ENDED:
                 self._advance_end(notice)
         self._release_held()
+
+    def _note_silence(self, notice: Notice) -> None:
+        # A loss of data waits for the end of a silence, however late that is.
+        if notice.is_silenced and notice.level == ENDED and notice.may_have_lost_data:
+            notice.ended_s = self.now_s
+        if notice.is_silenced != self._situation.is_silenced:
+            notice.is_silenced = self._situation.is_silenced
+            self._note_change()
 
     def _note_basis(self, notice: Notice) -> None:
         # This alone is no reason to store the state: the windows up to the last stored change are what counts.
@@ -336,7 +349,7 @@ class Schedule:
         """Let bad news go out, unless the outage may be about to double. One failure must not page several times."""
         notices = self._state.notices.values()
         held = [(notice, notice.held_s) for notice in notices if notice.held_s is not None]
-        if not held:
+        if not held or self._situation.is_silenced:
             return
         counted = sum(notice.outage.current for notice in notices)
         may_double = self._situation.count_threatened() >= max(1, 2 * counted)
@@ -351,19 +364,32 @@ class Schedule:
         notice.outage.note_page(self.now_s)
         self._note_change()
 
+    def _advance_planned_work(self, notice: Notice, incident: Incident) -> None:
+        before = notice.planned_work.unplanned_nodes
+        notice.planned_work.follow(incident, self._settings.severity, self._situation)
+        if notice.planned_work.unplanned_nodes != before:
+            self._note_change()
+
+    def _advance_loss(self, notice: Notice, incident: Incident) -> None:
+        was_counted = notice.may_have_lost_data
+        notice.follow_loss(incident, self.now_s)
+        if notice.may_have_lost_data != was_counted:
+            self._hold(notice)
+            self._note_change()
+
     def _advance_outage(self, notice: Notice, incident: Incident) -> None:
         """Change the stake of an outage that has waited long enough for it."""
         outage = notice.outage
-        if not outage.shards:
+        if not (outage.shards or outage.current):
             return
         still_fail = not outage.current and not self._situation.failing_nodes.isdisjoint(incident.nodes)
         has_evidence = self._is_outage_counted(notice) and not still_fail and not self._situation.caveat
         has_evidence = has_evidence and not incident.headline.is_recurring
         # A further node may just have died, and the message that first names it must not be good news.
         unreported = set(incident.headline.away_nodes or ()).difference(notice.reported_nodes or ())
-        has_evidence = has_evidence and unreported <= self._situation.silenced_nodes
+        has_evidence = has_evidence and not self._situation.unsilenced(unreported)
         was_only_risk = outage.is_only_risk
-        is_worse = outage.raise_stake_if_due(self.now_s)
+        is_worse = notice.raise_outage_if_due(self.now_s)
         is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
         if is_worse:
             self._hold(notice)
@@ -432,3 +458,8 @@ class Schedule:
         self._groups[receiver_key].finish(
             self.now_s, is_sent=is_sent, retry_after_s=retry_after_s, accepted=accepted, refusal=refusal
         )
+
+
+def _stored_details(notice: Notice) -> tuple[object, ...]:
+    """Return what has to be stored when it changes, although the stake stays the same."""
+    return notice.outage.is_only_risk, notice.outage.is_mending, notice.away_nodes, notice.slow_flushes.overdue_s

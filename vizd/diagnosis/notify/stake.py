@@ -109,6 +109,7 @@ class Outage(msgspec.Struct):
     :ivar certain_s: since when a shard is known to take no writes, and not only at risk; ``None`` if none is.
     :ivar paged_s: when the last bad news about the incident went out.
     :ivar is_only_risk: so far, receivers are told only that shards are at risk.
+    :ivar is_mending: a node has returned since ``paged_s``, and nothing has failed since that.
     """
 
     shards: int = 0
@@ -123,6 +124,7 @@ class Outage(msgspec.Struct):
     certain_s: float | None = None
     paged_s: float = 0
     is_only_risk: bool = False
+    is_mending: bool = False
 
     @property
     def has_halved(self) -> bool:
@@ -132,7 +134,7 @@ class Outage(msgspec.Struct):
     def observe(
         self, shards: int, now_s: float, *, lasted_s: float = 0, is_recurring: bool = False, is_certain: bool = True
     ) -> None:
-        """Process the number of shards that take no writes now, and raise the stake if that is due.
+        """Process the number of shards that take no writes now. Then call ``raise_stake_if_due``.
 
         :param lasted_s: the longest time for which one of them has taken none.
         :param is_certain: one of them is known to take none.
@@ -152,7 +154,6 @@ class Outage(msgspec.Struct):
             self.certain_s = None
         elif self.certain_s is None:
             self.certain_s = now_s
-        self.raise_stake_if_due(now_s)
 
     def raise_stake_if_due(self, now_s: float) -> bool:
         """Raise the stake if writes stop after a recovery or a risk, for long, or for twice as many shards.
@@ -170,7 +171,8 @@ class Outage(msgspec.Struct):
         # The elections with which shards recover stop them for a moment.
         if self.is_only_risk and self.certain_s is not None and now_s - self.certain_s >= _GROWTH_S:
             self.is_only_risk = False
-            is_late_stop = self.certain_s - self.paged_s >= _LATE_STOP_S
+            # A node that returns can confirm the deaths of the others. That is more certainty, and no more harm.
+            is_late_stop = self.certain_s - self.paged_s >= _LATE_STOP_S and not self.is_mending
         if not (counts_as_recovered or (is_long and not is_reported) or has_doubled or is_late_stop):
             return False
         if counts_as_recovered:
@@ -186,6 +188,7 @@ class Outage(msgspec.Struct):
     def note_page(self, now_s: float) -> None:
         """Note that bad news goes out. Its text says whether shards have stopped."""
         self.paged_s = now_s
+        self.is_mending = False
         self.is_only_risk = self.is_only_risk and self.certain_s is None
 
     def lower_stake_if_due(self, now_s: float, *, has_evidence: bool, is_ending: bool) -> bool:
