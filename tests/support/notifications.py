@@ -59,6 +59,7 @@ class FakeReceiver:
     takes_notes: bool = False
     identity: str | None = None
     severity: str | None = None
+    has_fixed_action: bool = False
 
     def alert_key_v1(self, title: str) -> str | None:
         return f"key of {title}" if self.is_pager else None

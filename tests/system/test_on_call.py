@@ -18,6 +18,7 @@ from tests.support.processes.vizctl import VizctlCase
 from tests.support.programs import program
 from tests.support.tokens import token_named
 from tests.support.web.schemas import Described
+from tests.support.web.webhook import Webhook
 from vizd.client.grpc_calls import SERVICE
 from vizd.client.publisher import Publisher
 from vizd.schema.schema import ref
@@ -147,8 +148,12 @@ class NightTests(OnCallCase):
 
     def test_on_disk_with_a_restart(self) -> None:
         options = (*self.operators, *self.viewers, *self.nodes, "--data-dir", str(self.place / "data"))
-        daemon = self.start_daemon(*options, "--incident-end-s", "1")
+        chat = Webhook()
+        self.addCleanup(chat.close)
+        (self.place / "receivers").write_text(chat.url)
+        daemon = self.start_daemon(*options, "--incident-end-s", "1", "--notify-file", str(self.place / "receivers"))
         incident_id = self.play_evening(daemon, daemon)
+        self.assertEqual(chat.titles(2), ["CRITICAL: db-2 died.", "ACKNOWLEDGED: db-2 died."])
         silences = self.read(daemon, "/api/silences")["silences"]
         daemon.end(signal.SIGKILL)
 

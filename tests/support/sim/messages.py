@@ -17,6 +17,7 @@ class _Receiver:
     fixed_alert: str | None = None
     takes_notes: bool = False
     identity: str | None = None
+    has_fixed_action: bool = False
 
 
 class Messages:

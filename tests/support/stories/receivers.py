@@ -17,6 +17,7 @@ class Receiver:
     takes_notes: bool = False
     identity: str | None = None
     severity: str | None = None
+    has_fixed_action: bool = False
 
 
 PAGER = Receiver("pager", is_pager=True)

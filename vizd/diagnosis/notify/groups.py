@@ -141,4 +141,5 @@ class RecipientGroups:
     def _know_the_same(self, one: Knowledge, other: Knowledge) -> bool:
         have_same_alerts = (one.alerts, one.loss_alerts) == (other.alerts, other.loss_alerts)
         have_same_stakes = (one.confirmed, one.attempted) == (other.confirmed, other.attempted)
-        return have_same_stakes and (have_same_alerts or not self._receiver.is_pager)
+        know_same_acknowledgement = one.acknowledged_ms == other.acknowledged_ms
+        return have_same_stakes and know_same_acknowledgement and (have_same_alerts or not self._receiver.is_pager)

@@ -46,6 +46,7 @@ class News(IntEnum):
     REMINDER = 3
     BETTER = 4
     END = 5
+    ACKNOWLEDGED = 6
 
     @property
     def is_bad(self) -> bool:
@@ -129,7 +130,7 @@ def compose(
     kind: _Kind
     if all(notice.has_recovered for notice in due) and not still_open and not caveat:
         kind = "success"
-    elif first_news is News.BETTER:
+    elif first_news in (News.BETTER, News.ACKNOWLEDGED):
         kind = "info"
     else:
         kind = _KINDS_BY_LEVEL.get(first.level, "info")
@@ -139,7 +140,7 @@ def compose(
         kind=kind,
         alert=first.alert_key(cluster_name),
         closes_alert=first.level == ENDED and not first.is_lost,
-        is_update=first_news in (News.BETTER, News.END),
+        is_update=first_news in (News.BETTER, News.END, News.ACKNOWLEDGED),
         routing=routing_of(due, cluster_name, public_url),
         incident_id=incident_id,
         link=link,
@@ -197,8 +198,8 @@ def _default_news(notice: Notice) -> News:
 def _headline(notice: Notice, news: News) -> str:
     if news is News.END:
         label = "UNKNOWN" if notice.is_lost else "ENDED"
-    elif news is News.BETTER:
-        label = "BETTER"
+    elif news in (News.BETTER, News.ACKNOWLEDGED):
+        label = news.name
     else:
         label = severity_of(notice.level).upper()
     return f"{label}: {notice.title}"
@@ -206,6 +207,9 @@ def _headline(notice: Notice, news: News) -> str:
 
 def _change(notice: Notice, news: News, is_loss_disproved: bool) -> str:
     """Return how the incident has changed since the last message; an empty string if its headline says that."""
+    if news is News.ACKNOWLEDGED and notice.acknowledgement is not None:
+        note = notice.acknowledgement.note
+        return f"{notice.acknowledgement.by} is on it" + (f": {note}" if note else ".")
     if news is News.WORSE:
         return "This incident has become worse."
     if news is News.REMINDER:

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from vizd.diagnosis.incidents.incident import Impact, Incident
+from vizd.diagnosis.incidents.incident import Acknowledgement, Impact, Incident
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.inputs import Situation
@@ -42,6 +42,8 @@ class Knowledge(msgspec.Struct):
     :ivar loss_alerts: the keys of the alerts that have first reported a possible loss of data.
     :ivar is_muted: a silence holds back its messages.
     :ivar is_sending: the message with ``attempted`` is on its way.
+    :ivar acknowledged_ms: the time of the newest acknowledgement that it knows.
+    :ivar acknowledging_ms: that of the acknowledgement whose message is on its way; 0 if none is.
     """
 
     confirmed: Stake = NOTHING
@@ -51,6 +53,8 @@ class Knowledge(msgspec.Struct):
     is_muted: bool = False
     is_sending: bool = False
     loss_alerts: list[str] = []
+    acknowledged_ms: int = 0
+    acknowledging_ms: int = 0
 
     def merge(self, other: "Knowledge", shared_shards: int) -> None:
         """Add what the receiver knows about an incident that has become a part of this one."""
@@ -60,6 +64,8 @@ class Knowledge(msgspec.Struct):
         self.alerts = list(dict.fromkeys([*other.alerts, *self.alerts]))
         self.loss_alerts = list(dict.fromkeys([*other.loss_alerts, *self.loss_alerts]))
         self.is_sending |= other.is_sending
+        self.acknowledged_ms = max(self.acknowledged_ms, other.acknowledged_ms)
+        self.acknowledging_ms = max(self.acknowledging_ms, other.acknowledging_ms)
 
 
 class Notice(msgspec.Struct):
@@ -90,6 +96,7 @@ class Notice(msgspec.Struct):
     :ivar is_silenced: the whole cluster was silenced at the last tick, also if that was before a restart.
     :ivar away_nodes: those of the newest version of the incident.
     :ivar failed_nodes: these, and the nodes that have a critical problem or are on a side of a partition.
+    :ivar acknowledgement: that of the newest version of the incident. It stops the reminders.
     """
 
     id: str
@@ -123,6 +130,7 @@ class Notice(msgspec.Struct):
     is_silenced: bool = False
     away_nodes: frozenset[int] = frozenset()
     failed_nodes: frozenset[int] = frozenset()
+    acknowledgement: Acknowledgement | None = None
 
     @property
     def incident_id(self) -> str:
@@ -200,6 +208,7 @@ class Notice(msgspec.Struct):
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
         self._follow_failures(incident)
         self.raise_outage_if_due(now_s)
+        self.acknowledgement = incident.acknowledgement
         self.title = incident.title
         self.lines = [*_impact_lines(incident), _time_line(incident)]
         self.advice = _advice_lines(incident)

@@ -82,6 +82,7 @@ class Outbox:
         :param has_pager: returns whether this or another receiver keeps an alert about lost data open.
         """
         self._alerts = create_alerts(receiver, key, notices, on_change)
+        self._takes_acknowledgements = not (receiver.is_pager or receiver.has_fixed_action)
         self._key = key
         self._pace = pace
         self._notices = notices
@@ -135,7 +136,8 @@ class Outbox:
 
     def take(self, now_s: float, situation: Situation) -> Message | None:
         """Return what to send now; or ``None``. After a message, call ``finish`` before the next ``take``."""
-        return self._take_news(now_s, situation) or self._take_closing(now_s, situation)
+        message = self._take_news(now_s, situation) or self._take_closing(now_s, situation)
+        return message or self._take_acknowledgement(now_s, situation)
 
     def finish(self, message: Message, now_s: float, *, is_sent: bool, retry_after_s: float) -> None:
         """Process the result of the message of ``take``.
@@ -156,6 +158,9 @@ class Outbox:
                 knowledge.confirmed = knowledge.attempted
                 knowledge.confirmed_s = now_s
             knowledge.is_sending = False
+            if is_sent:
+                knowledge.acknowledged_ms = max(knowledge.acknowledged_ms, knowledge.acknowledging_ms)
+            knowledge.acknowledging_ms = 0
 
     def _take_news(self, now_s: float, situation: Situation) -> Message | None:
         """Return one message with all that the receiver has to learn, if its pace allows one."""
@@ -220,7 +225,8 @@ class Outbox:
             return News.BETTER
         repeat_s = self._settings.repeat_s
         is_still_critical = notice.level == CRITICAL and not notice.is_ending
-        if is_still_critical and repeat_s and now_s - knowledge.confirmed_s >= repeat_s:
+        is_unattended = is_still_critical and notice.acknowledgement is None
+        if is_unattended and repeat_s and now_s - knowledge.confirmed_s >= repeat_s:
             return News.REMINDER
         return None
 
@@ -253,6 +259,24 @@ class Outbox:
         if message.kind == "success" and situation.is_in_doubt:
             return message._replace(kind="info")
         return message
+
+    def _take_acknowledgement(self, now_s: float, situation: Situation) -> Message | None:
+        """Return a message that says who works on an incident. It does not postpone the next reminder."""
+        # A request to a pager could open an alert, or open it again.
+        if not self._takes_acknowledgements:
+            return None
+        for notice in self._notices.values():
+            knowledge = self._knowledge(notice)
+            acknowledgement = notice.acknowledgement
+            if acknowledgement is None or acknowledgement.at_ms <= knowledge.acknowledged_ms:
+                continue
+            if knowledge.confirmed == NOTHING or knowledge.is_muted or notice.level == ENDED:
+                continue
+            if not self._pace.try_acquire(now_s, Urgency.ANY, has_bad_news=False):
+                return None
+            knowledge.acknowledging_ms = acknowledgement.at_ms
+            return self._compose([notice], situation, {notice.id: News.ACKNOWLEDGED})
+        return None
 
     def _take_closing(self, now_s: float, situation: Situation) -> Message | None:
         """Return a request that closes an alert of a pager. It wakes nobody, so it uses no quota."""

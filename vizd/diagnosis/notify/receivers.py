@@ -41,6 +41,7 @@ class Receiver:
     :ivar is_pager: it keeps an alert open until a request with the same key closes it.
     :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
     :ivar takes_notes: it is a pager that can add to an alert without opening it.
+    :ivar has_fixed_action: it is the service of a pager, but its URL sets what each request does.
     :ivar service: such as ``Slack``.
     :ivar warning: why the URL probably does not do what its author wants; or ``None``.
     """
@@ -88,6 +89,7 @@ class Receiver:
         """The number of attempts in a row whose TCP connection has timed out."""
         self.is_pager = isinstance(self._adapter, Pager) and self._adapter.closes_alerts(self._parameters)
         self.fixed_alert = self._adapter.fixed_key(plugin) if isinstance(self._adapter, Pager) else None
+        self.has_fixed_action = isinstance(self._adapter, Pager) and not self.is_pager
         self.takes_notes = isinstance(self._adapter, Pager) and self._adapter.takes_notes
         destination = self._adapter.destination(plugin) if isinstance(self._adapter, Pager) and self.is_pager else None
         self.identity = None if destination is None else _digest(destination)

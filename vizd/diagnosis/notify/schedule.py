@@ -65,6 +65,7 @@ class Schedule:
         for notice in state.notices.values():
             for knowledge in notice.knowledge.values():
                 knowledge.is_sending = False
+                knowledge.acknowledging_ms = 0
 
         self.has_changed = True
         self.dropped = Counter[str]()

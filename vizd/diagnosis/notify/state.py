@@ -36,6 +36,7 @@ class Addressee(OldReceiver, Protocol):
     :ivar is_pager: it keeps an alert open until a request with the same key closes it.
     :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
     :ivar takes_notes: it is a pager that can add to an alert without opening it.
+    :ivar has_fixed_action: it is the service of a pager, but its URL sets what each request does.
     """
 
     key: str
@@ -43,6 +44,7 @@ class Addressee(OldReceiver, Protocol):
     is_pager: bool
     fixed_alert: str | None
     takes_notes: bool
+    has_fixed_action: bool
 
 
 class State(msgspec.Struct):
