@@ -62,9 +62,16 @@ class ExitFlushTests(SynchronousTestCase):
         self.assertEqual(daemon.get("/api/history")[1]["total_events"], 10)
 
     def test_a_process_flushes_only_once(self) -> None:
-        code = "import atexit; kept = with_events(1, 1); atexit.register(exit_flush._flush_all)"
-        _, lines = self.run_program(code, reserved_port(), flush_s=0.1)
-        self.assertEqual(len(lines), 1)
+        code = """
+class Counting:
+    def begin_exit_flush(self, timeout_s): pass
+    def warn_of_abandoned_events(self): print("gives up", file=sys.stderr)
+
+kept = Counting()
+exit_flush.flush_at_exit(kept)
+exit_flush._flush_all()  # As the finalizer of a forked child does before its exit.
+"""
+        self.assertEqual(self.run_program(code, reserved_port(), flush_s=0.1), (0, ["gives up"]))
 
     def test_the_events_of_a_child_of_multiprocessing_are_stored(self) -> None:
         daemon = Daemon()
