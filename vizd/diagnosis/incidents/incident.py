@@ -365,7 +365,7 @@ class Summary:
     """The cluster in one or two sentences, at one instant.
 
     :ivar since_ms: the start of the duration that ``AGE`` stands for, until ``as_of`` has replaced it.
-    :ivar last_incident: the id of the incident that ``also`` names as the last one. Only answers have it.
+    :ivar last_incident: the id of the incident that ``also`` names as the last one.
     """
 
     severity: str | None

@@ -11,9 +11,10 @@ from itertools import chain
 
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.history.store import IncidentStore
+from vizd.diagnosis.incidents.history.summary_without_id import id_from_sentence
 from vizd.diagnosis.incidents.incident import Incident, Summary
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
-from vizd.diagnosis.incidents.text.summary import last_incident_id, summarize_stored
+from vizd.diagnosis.incidents.text.summary import summarize_stored
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.reports import Reachability, find_reachability
 from vizd.diagnosis.verdicts.status import NodeStatus
@@ -142,9 +143,14 @@ class RewoundAnswers(Answers):
 def _answered(summary: Summary, at_ms: int, incidents: Iterable[Incident]) -> Summary:
     """Return a summary as it reads at an instant, with the id of its last incident if ``incidents`` has that.
 
-    The id is not stored, because a file has the summaries, but not the incidents, of other times.
+    A file has the summaries, but not the incidents, of other times.
     """
-    return replace(summary.as_of(at_ms), last_incident=last_incident_id(summary, incidents))
+    unmerged = (incident for incident in incidents if incident.part_of is None)
+    if summary.last_incident is None:
+        last_id = id_from_sentence(summary, unmerged)
+    else:
+        last_id = next((incident.id for incident in unmerged if incident.id == summary.last_incident), None)
+    return replace(summary.as_of(at_ms), last_incident=last_id)
 
 
 def ranked(incidents: Iterable[Incident]) -> list[Incident]:

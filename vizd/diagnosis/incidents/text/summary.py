@@ -8,7 +8,7 @@ The *stake* of a topic, or of the cluster, says whether shards take no writes, o
 ``[is|are]`` has the forms for one subject and for several.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -33,9 +33,8 @@ from vizd.diagnosis.verdicts.status import (
 )
 from vizd.eventlog.marks import INTERRUPTED
 
-__all__ = ["last_incident_id", "summarize", "summarize_stored"]
+__all__ = ["summarize", "summarize_stored"]
 
-_LAST_INCIDENT = "Last incident"
 _MAX_OTHERS = 2
 """After the worst topic, at most this many others are named. The rest are counted."""
 _LEFT_NAMED_MS = 3_600_000
@@ -64,23 +63,9 @@ def summarize(cluster: Cluster, topics: Sequence[Topic], last: Incident | None) 
         return _without_data("No node has sent data yet.", _count_nodes(cluster), _count_shards(cluster))
     if last is None:
         return _overview(cluster)
-    return replace(_overview(cluster), also=_last_incident_text(last), since_ms=last.headline.ended_ms or 0)
-
-
-def last_incident_id(summary: Summary, incidents: Iterable[Incident]) -> str | None:
-    """Return the id of the one of ``incidents`` that a summary names as the last; ``None`` if it names none of them.
-
-    :param summary: as it is stored, with its ``since_ms``.
-    """
-    if not summary.also.startswith(_LAST_INCIDENT):
-        return None
-    for incident in incidents:
-        headline = incident.headline
-        # Two incidents can end in the same window.
-        is_named = headline.ended_ms == summary.since_ms and f" ago: {headline.clause}." in summary.also
-        if is_named and incident.part_of is None:
-            return incident.id
-    return None
+    return replace(
+        _overview(cluster), also=_last_incident_text(last), since_ms=last.headline.ended_ms or 0, last_incident=last.id
+    )
 
 
 def summarize_stored(statuses: Sequence[SubjectStatus], incidents: Sequence[Incident]) -> Summary:
@@ -206,7 +191,7 @@ def _is_starting(cluster: Cluster) -> bool:
 
 def _last_incident_text(last: Incident) -> str:
     headline = last.headline
-    text = f"{_LAST_INCIDENT} {AGE} ago: {headline.clause}."
+    text = f"Last incident {AGE} ago: {headline.clause}."
     # A shorter duration would read as "0 s".
     if headline.lasted_ms >= 1_000:
         text += f" It lasted {last.duration_text(headline.ended_ms or 0)}."
