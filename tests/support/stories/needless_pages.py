@@ -11,7 +11,7 @@ from tests.support.stories.story import Fault, Kind, Span, Story
 
 _ELECTION_S = 2
 """A shorter stop is no outage."""
-_TOGETHER_S = 8
+_TOGETHER_S = 4
 """An outage that begins within this time after a fault is a part of it."""
 _NOTICED_S = 15
 """A fault can ring for this time after its repair."""
@@ -134,7 +134,7 @@ def _reasons_of(story: Story, fault: Fault) -> _Cause:
         # If its node ends or is frozen meanwhile, nothing shows that a flush would have finished.
         others = (other for other in story.faults if other.span.overlaps(*fault.span))
         is_cut_short = any(other.spans_without_process(node) for other in others for node in fault.nodes)
-        to_s = math.inf if is_cut_short else fault.span.to_s + _TOGETHER_S
+        to_s = math.inf if is_cut_short else fault.span.to_s + 2 * _TOGETHER_S
         return [_Reason(Span(fault.at_s + _MIN_FLUSH_S, to_s))]
     # Only Swim tells a leave from a crash.
     is_orderly = fault.kind is Kind.LEAVE and story.has_swim and story.has_daemon(fault.at_s - 5, fault.at_s + 1)

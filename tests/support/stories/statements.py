@@ -21,6 +21,7 @@ _KINDS_BY_WORDS = {
 }
 """The faults of which one must have happened if a title has these words."""
 _DEATHS = re.compile(r"nodes? ([\d, ]+(?:and \d+)?) died", re.IGNORECASE)
+_NEW_NAME = re.compile(r"node-(\d+)b")
 _STOPPED = re.compile(r"(\d+) shards? takes? no writes")
 _DURATION = re.compile(r"(?:took no writes|may have failed)[^.]* for (?:up to |at most )?(?:(\d+) min ?)?(?:(\d+) s)?")
 _STALE_S = 10
@@ -53,6 +54,11 @@ def _wrong_nodes(faults: list[Fault], told: Told) -> Iterator[str]:
     said_dead = {int(node) for nodes in _DEATHS.findall(told.title) for node in re.findall(r"\d+", nodes)}
     if said_dead - ended:
         yield f"node {min(said_dead - ended)} has not died"
+    # A new process has a name that ends with b.
+    before_died, _, _ = told.title.rpartition(" died")
+    for node in map(int, _NEW_NAME.findall(before_died)):
+        if sum(fault.kind in _ENDED and node in fault.nodes for fault in faults) < 2:
+            yield f"the new process of node {node} has not died"
     # A partition affects the nodes of both sides.
     if all(fault.kind is not Kind.PARTITION for fault in faults):
         healthy = told.nodes.difference(*(fault.nodes for fault in faults))

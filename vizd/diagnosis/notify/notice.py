@@ -356,6 +356,7 @@ class Notice(msgspec.Struct):
         else:
             self.is_forecast = stake.is_forecast
         self.setbacks = stake.setbacks
+        self.held_s = min((each.held_s for each in (self, part) if each.held_s is not None), default=None)
         self.planned_work.unplanned_nodes |= part.planned_work.unplanned_nodes
         self.slow_flushes.is_known |= part.slow_flushes.is_known
         if part.reported_nodes is not None:

@@ -7,7 +7,7 @@ word: without spaces, quotes, markup, and characters that are invisible or chang
 import re
 import unicodedata
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED, inflected, joined
 
@@ -148,6 +148,15 @@ class Labels:
             self._labels[node] = label
             self._label_counts[label] += 1
 
+    def with_labels(self, others: Mapping[int, str]) -> "Labels":
+        """Return labels for sentences, in which some nodes have other ones."""
+        if all(self[node] == label for node, label in others.items()):
+            return self
+        changed = Labels()
+        for node, label in (*self._labels.items(), *others.items()):
+            changed.set_label(node, label)
+        return changed
+
     def drop_released(self) -> None:
         """Remove the labels of all nodes that are no members."""
         for node in self._labels.keys() - self._short_names.keys():
@@ -192,12 +201,15 @@ class Labels:
         """Fill in a template with these nodes: ``{node} [is|are] back`` becomes "nodes 2 and 5 are back"."""
         return inflected(template, len(nodes)).replace("{node}", self.text(nodes))
 
-    def sentence(self, clause: str) -> str:
-        """Return a clause with a capital letter and a full stop. A name such as ``db-a`` keeps its small letter."""
+    def sentence(self, clause: str, former: Collection[str] = ()) -> str:
+        """Return a clause with a capital letter and a full stop. A name such as ``db-a`` keeps its small letter.
+
+        :param former: labels that nodes have had earlier.
+        """
         if not clause:
             return ""
         first_word = clause.partition(" ")[0].rstrip(",")
-        if first_word in self._label_counts or clause.startswith(_LOWER_CASE):
+        if first_word in self._label_counts or first_word in former or clause.startswith(_LOWER_CASE):
             return f"{clause}."
         return f"{clause[0].upper()}{clause[1:]}."
 

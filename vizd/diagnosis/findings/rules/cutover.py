@@ -30,12 +30,14 @@ class _Move(msgspec.Struct, array_like=True):
     :ivar position: the position in the log after the window with that report.
     :ivar is_copied: the snapshot is done.
     :ivar reporters: the nodes that have reported the move.
+    :ivar step_ts: the time of its newest step, by the clock of the reporter.
     """
 
     since_ms: int
     position: Position
     is_copied: bool = False
     reporters: set[int] = set()
+    step_ts: int = 0
 
 
 class CutoverWithoutSnapshot(Rule):
@@ -70,6 +72,10 @@ class CutoverWithoutSnapshot(Rule):
         self._moves: Subjects[int | None, _Move] = self.create_subjects("moves", tuple[int | None, _Move])
 
     def process_event(self, event: Event) -> None:
+        move = self._moves.get(event.shard)
+        # After a pause of the daemon, the nodes send what they have buffered one after the other.
+        if move is not None and event.ts < min(move.step_ts, self.cluster.time.listening_ms):
+            return
         if event.kind == "Cutover":
             self._check_cutover(event)
         else:
@@ -84,6 +90,7 @@ class CutoverWithoutSnapshot(Rule):
             move = _Move(since_ms=self.cluster.time.now_ms, position=self.cluster.time.position)
         # If another snapshot starts, an earlier one that was done no longer counts.
         move.is_copied = event.kind == "SnapshotDone"
+        move.step_ts = event.ts
         if len(move.reporters) < _MAX_REPORTERS:
             move.reporters.add(event.node)
         self._moves.set_newest(event.shard, move)

@@ -35,8 +35,12 @@ def has_new_risks(cluster: Cluster) -> bool:
     """Return whether time alone may have added to ``AffectedShards.long_at_risk`` since the previous second."""
     from_ms = cluster.time.previous_second * 1_000 - SILENCE_MS
     to_ms = cluster.time.now_ms - SILENCE_MS
-    evidence = cluster.shards.evidence
-    return any(from_ms <= (evidence[shard].trouble_ms or 0) <= to_ms for shard in cluster.statuses.shards_at_risk)
+    return any(from_ms <= _at_risk_since_ms(cluster, shard) <= to_ms for shard in cluster.statuses.shards_at_risk)
+
+
+def _at_risk_since_ms(cluster: Cluster, shard: int) -> int:
+    # While the daemon did not run, each shard had a doubt of its own.
+    return max(cluster.shards.evidence[shard].trouble_ms or 0, cluster.time.listening_ms)
 
 
 def risk_clause(statuses: Statuses, at_risk: Collection[int], fill_in: Callable[[str, int], str] = shard_count) -> str:
@@ -114,12 +118,11 @@ class AffectedShards:
         :param with_failing: also return those whose writes fail, because a rule has already found the reason.
         """
         latest_ms = self._cluster.time.now_ms - SILENCE_MS
-        evidence = self._cluster.shards.evidence
         statuses = self._cluster.statuses.shards
         return [
             shard
             for shard in self.at_risk
-            if (evidence[shard].trouble_ms or 0) <= latest_ms
+            if _at_risk_since_ms(self._cluster, shard) <= latest_ms
             or (with_failing and statuses[shard].writes_reason == "failing")
         ]
 

@@ -116,7 +116,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     return Incident(
         id=record.id,
         severity=severity,
-        title=labels.sentence(parts.text.title + parts.text.suffix),
+        title=labels.sentence(parts.text.title + parts.text.suffix, [absence.label for absence in absences]),
         rest=" ".join(headline.sentences),
         cause=parts.cause,
         open=is_open,

@@ -161,6 +161,8 @@ def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels:
     :param links: the broken links of the partitioned ones.
     """
     absent_nodes = {absence.node for absence in absences}
+    # A number can have passed to a process with another name, which has not failed.
+    labels = labels.with_labels({each.node: each.label for each in absences if each.end and each.label})
     if is_past and len(absent_nodes) > 1 and _is_rolling_restart(absences):
         return labels.clause("{node} restarted in turn", absent_nodes)
 

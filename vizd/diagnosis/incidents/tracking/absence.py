@@ -82,6 +82,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     :ivar incident: the id of the open incident that it belongs to.
     :ivar needs_steps: false once ``Record.series`` has its steps.
     :ivar count: the number of similar absences of the node that it stands for. It has their elections and links, too.
+    :ivar label: that of the process that went away; empty if its name is not known.
     """
 
     number: int
@@ -97,6 +98,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     incident: str | None = None
     needs_steps: bool = True
     count: int = 1
+    label: str = ""
 
     def has_been(self, kind: str) -> bool:
         """Return whether it has had this kind at any time."""

@@ -175,7 +175,9 @@ class Absences:
 
     def _start(self, node: int, kind: str, since_ms: int) -> Absence:
         self.count += 1
-        absence = Absence(self.count, node, self._cluster.members.incarnation(node), since_ms, kind)
+        members = self._cluster.members
+        label = members.labels[node] if self._cluster.node_name(node) else ""
+        absence = Absence(self.count, node, members.incarnation(node), since_ms, kind, label=label)
         self.newest[node] = absence
         return absence
 

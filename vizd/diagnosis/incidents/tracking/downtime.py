@@ -2,6 +2,10 @@
 
 Verdicts and findings change when these events arrive, which is after the start. So without this module, an outage that
 ended in the downtime would last until the start, and one that began in it would begin after the start.
+
+The ordinary judge of shards can't do this. It reads a window once, and takes each event for the present. But the nodes
+reconnect seconds apart, and each sends its whole buffer at once: the order of the downtime is known only when the last
+one has done so. To wait for that would delay each verdict and page after a start.
 """
 
 import msgspec
