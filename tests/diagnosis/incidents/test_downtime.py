@@ -146,6 +146,24 @@ class UnconfirmedTests(DowntimeTests):
         self.assertApproximates(cluster.one().impact.no_writes_ms, 26_000, 100)
 
 
+class MeasurementTests(ScriptedTests):
+    def test_the_shards_of_a_node_that_has_not_reconnected_are_not_counted_as_none(self) -> None:
+        cluster = ScriptedCluster(shards=6)
+        cluster.apply(70, 1, 2, 3)
+        cluster.kill(2)
+        cluster.replace_leader(2, 1, 3)
+        cluster.apply(2, 1, 3)
+        cluster.restart_daemon(has_log=True)
+        cluster.wait(2)
+        cluster.resume(1)
+        cluster.resume(3)
+        cluster.apply(20, 1, 3)
+        cluster.start(2)
+        cluster.report("Alive", [2], by=[1, 3])
+        cluster.apply(60, 1, 2, 3)
+        self.assertEqual([change.text for change in cluster.one().changes], ["elections: 0 → 2 a minute"])
+
+
 class StartTests(DowntimeTests):
     def lose_majority(self, at_s: int) -> list[str]:
         """Deliver that nodes 2 and 3 died at this time after the stop. Return the summary after each later window."""

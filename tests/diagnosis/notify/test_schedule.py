@@ -587,9 +587,39 @@ class LostDataTests(ScheduleCase):
         self.assertEqual((page.alert, page.kind, page.closes_alert), (attempt.alert, "failure", False))
         self.assertEqual((closing.alert, closing.closes_alert), (earlier, True))
 
-    def test_a_loss_within_a_silence_does_not_ring(self) -> None:
-        self.situation = Situation(is_silenced=True)
-        self.assertEqual(self.requests(with_loss(opened("x"))) + self.requests(with_loss(ended("x"))), [])
+    def test_a_loss_within_a_silence_is_reported_at_its_end(self) -> None:
+        for self.receiver in "pager", "chat":
+            self.situation = Situation(is_silenced=True)
+            self.start()
+            last = replace(with_loss(ended("x")), rest="Writes may be lost.")
+            self.assertEqual(self.requests(with_loss(opened("x"))) + self.requests(last), [])
+            # The log does not have the incident any more.
+            self.now_s += 2 * GIVE_UP_S
+            self.restart()
+            self.assertEqual(self.requests(), [])
+            self.situation = Situation()
+            [message] = self.during(60)
+            self.assertFalse(self.receiver == "pager" and message.closes_alert)
+            self.assertIn("Writes may be lost", message.body)
+
+    def overdue(self, flush: str) -> Incident:
+        return replace(with_loss(opened("x")), headline=Headline(overdue_flushes=(flush,)))
+
+    def disprove_a_loss(self) -> None:
+        self.message(self.overdue("first"))
+        self.requests(opened("x"))
+
+    def test_after_a_disproved_loss_a_flush_has_a_minute_more(self) -> None:
+        self.disprove_a_loss()
+        self.assertEqual(self.during(55, self.overdue("second")) + self.during(30, opened("x")), [])
+        self.assertEqual(self.during(59, self.overdue("third")), [])
+        self.restart(self.overdue("third"))
+        self.assertEqual(self.kinds(3), ["failure"])
+
+    def test_it_rings_at_once_if_its_node_ends_first(self) -> None:
+        self.disprove_a_loss()
+        self.assertEqual(self.during(10, self.overdue("second")), [])
+        self.assertEqual(self.kinds(1, with_loss(opened("x"))), ["failure"])
 
     def test_a_record_that_does_not_name_that_alert_keeps_the_newest(self) -> None:
         older, _ = [self.message(each).alert for each in (opened("x"), with_loss(opened("x")))]

@@ -71,12 +71,17 @@ class ScriptedCluster:
         parts: dict[str, list[bytes]] = {}
         for name, piece in self.folds.keyframe_parts(whole=True):
             parts.setdefault(name, []).append(piece)
-        self._start_daemon()
         if has_log:
-            self.folds.restore(self.windows[-1].position, parts.__getitem__, lambda name: iter([parts[name]]))
+            self.start_from(parts)
         else:
+            self._start_daemon()
             self._made = Windows()
         self.pause_daemon(after_s)
+
+    def start_from(self, parts: Mapping[str, list[bytes]]) -> None:
+        """Replace the daemon by one that has restored these parts of a keyframe."""
+        self._start_daemon()
+        self.folds.restore(self.windows[-1].position, parts.__getitem__, lambda name: iter([parts[name]]))
 
     # What nodes do.
 

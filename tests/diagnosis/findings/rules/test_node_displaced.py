@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.diagnosis.incidents.incident import Advice
-from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.marks import PublisherId, PublisherMark, SilenceRequest
 from vizd.events.watchers import FREE_BITS, STAND_IN
 
 OTHER = PublisherId(3, "other", 77)
@@ -47,6 +47,33 @@ class NodeDisplacedTests(ScriptedTests):
         self.assertEqual(
             incident.advice[1], Advice("Only if other replaces db-3 for good, accept that.", "vizctl forget db-3")
         )
+
+    def displace_in_silence(self, silenced: int = 3) -> None:
+        self.cluster.send(marks=[SilenceRequest(60_000, (silenced,)).to_mark()])
+        self.displace()
+
+    def test_a_move_in_a_silence_is_accepted_when_another_member_sees_it_alive(self) -> None:
+        self.displace_in_silence()
+        self.cluster.report("Alive", [3], by=[1], restated=True)
+        self.cluster.report("Alive", [3], by=[3])
+        self.cluster.wait(2)
+        self.assertTrue(self.is_open())
+        self.cluster.report("Alive", [3], by=[1])
+        self.cluster.wait(120)
+        self.assertFalse(self.is_open())
+
+    def test_a_silence_for_another_node_accepts_nothing(self) -> None:
+        self.displace_in_silence(silenced=2)
+        self.cluster.report("Alive", [3], by=[1])
+        self.cluster.wait(120)
+        self.assertTrue(self.is_open())
+
+    def test_a_move_is_not_accepted_if_the_old_name_is_refused_again(self) -> None:
+        self.displace_in_silence()
+        self.cluster.report("Alive", [3], by=[1])
+        self.refuse(PublisherId(3, "db-3", 2))
+        self.cluster.wait(120)
+        self.assertTrue(self.is_open())
 
     def test_names_that_differ_only_in_their_domains_are_told_apart(self) -> None:
         for domain in "svc.cluster.local", "with-a-very-long-name-for-its-namespace.svc.cluster.local":

@@ -1,0 +1,145 @@
+"""The promises of the alarm, in stories of faults and repairs. ``python -m bench.alarm`` plays further random ones."""
+
+from dataclasses import replace
+from itertools import count
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.stories.draw import draw_story
+from tests.support.stories.judge import Promise, judge
+from tests.support.stories.outcome import Outcome
+from tests.support.stories.play import play
+from tests.support.stories.story import FLUSHES_APART_S, SLOW_FLUSH_S, TAKEOVER_S, Fault, Kind, Silence, Span, Story
+from tests.support.stories.timeline import timeline
+from vizd.diagnosis.incidents.text import sentences
+from vizd.diagnosis.notify import alerts
+from vizd.diagnosis.notify.inputs import Situation
+from vizd.diagnosis.notify.notice import Notice
+from vizd.diagnosis.notify.stake import Outage
+from vizd.diagnosis.verdicts.status import DEAD
+
+SEEDS = range(12)
+
+
+def story_of(*faults: Fault, nodes: int = 3, **fields: object) -> Story:
+    return Story(seed=1, nodes=nodes, faults=faults, **fields)
+
+
+def silence(from_s: float, to_s: float, *nodes: int) -> Silence:
+    return Silence(Span(from_s, to_s), frozenset(nodes))
+
+
+class StoryCase(SynchronousTestCase):
+    def check(self, story: Story) -> Outcome:
+        """Play a story that has to keep all promises."""
+        outcome = play(story)
+        self.assertEqual(judge(story, outcome), [], timeline(story, outcome))
+        return outcome
+
+    def rings(self, story: Story) -> list[str]:
+        return [ring.told.title.removeprefix("CRITICAL: ") for ring in self.check(story).rings]
+
+
+class RandomTests(StoryCase):
+    def test_all_promises_hold(self) -> None:
+        outcomes = [self.check(draw_story(seed)) for seed in SEEDS]
+        ring_counts = {len(outcome.rings) for outcome in outcomes}
+        self.assertLessEqual({0, 1, 2}, ring_counts)
+
+
+class PlantedFaultTests(SynchronousTestCase):
+    """The judge finds a fault in the daemon for each promise."""
+
+    CRASH = story_of(Fault(Kind.CRASH, 10, {2: 50}))
+
+    def broken(self, story: Story) -> set[Promise]:
+        return {breach.promise for breach in judge(story, play(story))}
+
+    def test_without_a_fault(self) -> None:
+        self.assertEqual(self.broken(self.CRASH), set())
+
+    def test_a_further_death_that_is_no_news(self) -> None:
+        self.patch(Notice, "_add_setback", lambda *_: None)
+        self.patch(Outage, "raise_stake_if_due", lambda *_: False)
+        story = story_of(Fault(Kind.CRASH, 10, {2: 100}), Fault(Kind.CRASH, 50, {3: 100}))
+        self.assertEqual(self.broken(story), {Promise.NO_LOST_PAGE})
+
+    def test_a_setback_without_a_failure(self) -> None:
+        ticks = count()
+        self.patch(
+            Notice, "follow_nodes", lambda notice, _, now_s, __: next(ticks) == 30 and notice._add_setback(now_s)
+        )
+        self.assertEqual(self.broken(self.CRASH), {Promise.NO_NEEDLESS_PAGE})
+
+    def test_a_silence_that_covers_no_node(self) -> None:
+        self.patch(Situation, "are_all_silenced", lambda *_: False)
+        self.patch(Situation, "unsilenced", lambda _, nodes: set(nodes))
+        self.assertEqual(self.broken(replace(self.CRASH, silences=(silence(5, 70, 2),))), {Promise.SILENT_WORK})
+
+    def test_an_end_that_closes_nothing(self) -> None:
+        self.patch(alerts._PagerAlerts, "to_close", lambda *_: [])
+        self.assertEqual(self.broken(self.CRASH), {Promise.EACH_ALERT_CLOSES})
+
+    def test_a_title_that_blames_the_network(self) -> None:
+        self.patch(sentences, "_PAST_TEMPLATES", {**sentences._PAST_TEMPLATES, DEAD: "{node} could not reach others"})
+        self.assertEqual(self.broken(self.CRASH), {Promise.NO_FALSE_STATEMENT})
+
+
+class OneFaultTests(StoryCase):
+    def test_a_freeze_rings_once_and_does_not_blame_the_network(self) -> None:
+        outcome = self.check(story_of(Fault(Kind.FREEZE, 20, {2: 50})))
+        self.assertEqual(len(outcome.rings), 1)
+        self.assertNotRegex(" ".join(told.text for told in outcome.chat), "reach|network|partition")
+
+    def test_four_slow_flushes_ring_once(self) -> None:
+        end_s = 20 + SLOW_FLUSH_S + 3 * FLUSHES_APART_S
+        self.assertEqual(len(self.rings(story_of(Fault(Kind.SLOW_FLUSHES, 20, {2: end_s})))), 1)
+
+    def test_nodes_that_boot_one_by_one_do_not_ring(self) -> None:
+        power_cut = Fault(Kind.CRASH, 20, {1: 60, 2: 75, 3: 90})
+        self.assertEqual(len(self.rings(story_of(power_cut, has_seeds=True))), 1)
+
+    def test_a_stall_rings_although_a_write_ends_each_second(self) -> None:
+        self.assertEqual(len(self.rings(story_of(Fault(Kind.STALL, 20, {2: 45}, amount=1)))), 1)
+
+    def test_a_short_stall_is_quiet(self) -> None:
+        self.assertEqual(self.rings(story_of(Fault(Kind.STALL, 20, {2: 20.5}, amount=1))), [])
+
+    def test_the_end_names_the_process_that_has_died(self) -> None:
+        outcome = self.check(story_of(Fault(Kind.REPLACEMENT, 10, {2: 40})))
+        self.assertEqual(outcome.chat[-1].title, "ENDED: Node 2 died.")
+
+    def test_an_outage_across_a_restart_of_the_daemon_is_not_too_short(self) -> None:
+        outcome = self.check(story_of(Fault(Kind.CRASH, 20, {2: 40, 3: 40}), downtimes=(Span(20.5, 27.5),)))
+        self.assertRegex(outcome.chat[-1].text, r"for up to 2[0-2] s")
+
+
+class PlannedWorkTests(StoryCase):
+    RESTARTS = (Fault(Kind.CRASH, 15, {1: 27}), Fault(Kind.CRASH, 45, {2: 57}), Fault(Kind.CRASH, 75, {3: 87}))
+    TAKEOVER = story_of(Fault(Kind.TAKEOVER, 20, {2: 20 + TAKEOVER_S}), silences=(silence(10, 60, 2),))
+
+    def test_a_rolling_restart_is_quiet(self) -> None:
+        for length_s in 25, 45:
+            silences = tuple(silence(each.at_s - 3, each.at_s - 3 + length_s, *each.nodes) for each in self.RESTARTS)
+            self.assertEqual(self.rings(story_of(*self.RESTARTS, silences=silences)), [])
+
+    def test_an_outage_in_a_rolling_restart_rings(self) -> None:
+        too_early = (Fault(Kind.CRASH, 15, {1: 60}), Fault(Kind.CRASH, 30, {2: 60}))
+        self.assertEqual(len(self.rings(story_of(*too_early, silences=(silence(10, 80, 1), silence(25, 80, 2))))), 1)
+
+    def test_a_node_that_outlasts_its_turn_rings(self) -> None:
+        slow_boot = (Fault(Kind.CRASH, 15, {1: 27}), Fault(Kind.CRASH, 45, {2: 110}))
+        [title] = self.rings(story_of(*slow_boot, silences=(silence(10, 40, 1), silence(40, 70, 2))))
+        self.assertEqual(title, "Node 2 died.")
+
+    def test_work_that_ends_while_no_daemon_runs_is_quiet(self) -> None:
+        story = story_of(self.RESTARTS[0], silences=(silence(10, 40, 1),), downtimes=(Span(24, 50),))
+        self.assertEqual(self.rings(story), [])
+
+    def test_a_replacement_in_a_silence_is_quiet(self) -> None:
+        self.assertEqual(self.rings(self.TAKEOVER), [])
+
+    def test_without_swim_it_is_quiet_only_if_the_old_name_is_forgotten(self) -> None:
+        for forgotten_s, ring_count in (45, 0), (100, 1):
+            takeover = Fault(Kind.TAKEOVER, 20, {2: forgotten_s}, is_forgotten=True)
+            self.assertEqual(len(self.rings(replace(self.TAKEOVER, faults=(takeover,), has_swim=False))), ring_count)
