@@ -676,12 +676,15 @@ class SimulatedNodeTests(RegistryTests):
         self.connect(replace(ONE, incarnation=0xB))
         self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
 
-    def test_its_next_process_replaces_it_at_once_and_it_is_marked_as_disconnected_first(self) -> None:
+    def test_its_second_process_is_refused_but_a_forced_one_replaces_it_at_once(self) -> None:
         self.connect(self.simulated)
-        reborn = replace(self.simulated, incarnation=self.simulated.incarnation + 1)
+        second = replace(self.simulated, incarnation=self.simulated.incarnation + 1)
+        self.assertFault("ALREADY_EXISTS", "keeps this number", self.connect, second)
+        reborn = replace(self.simulated, incarnation=simulated_incarnation(1, is_forced=True))
         _, marks = self.connect_and_mark(reborn)
         expected = [(self.simulated, False), (reborn, True)]
         self.assertEqual([(mark.publisher, mark.connected) for mark in marks], expected)
+        self.assertFault("ALREADY_EXISTS", "keeps this number", self.connect, second)
 
     def test_a_forced_one_replaces_a_real_node_for_good(self) -> None:
         self.connect()

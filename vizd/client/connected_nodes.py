@@ -1,6 +1,6 @@
 """Asks a daemon about its nodes, for programs that publish in the name of a node.
 
-A simulated node replaces a connected one that is simulated too, or any if it is forced. The daemon then ends the
+A simulated node that is forced replaces a connected one with its name. The daemon then ends the
 stream of the running node, and refuses that node until it is restarted. And a simulation stays in the log of a real
 cluster for good. The simulator and ``vizctl replay`` therefore check first with ``request_connected_nodes``. A watcher
 asks with ``request_node``, from its event loop, whether a node publishes by itself.

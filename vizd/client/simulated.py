@@ -41,8 +41,8 @@ def simulated_publishers(
     tls_advice = TlsAdvice(access.get("tls_terms"), credentials)
     is_forced = access.get("is_forced", False)
 
-    def create_publisher(node: int, name: str, **options: Any) -> Publisher:
-        incarnation = simulated_incarnation(secrets.randbits(FREE_BITS), is_forced=is_forced)
+    def create_publisher(node: int, name: str, *, may_force: bool = True, **options: Any) -> Publisher:
+        incarnation = simulated_incarnation(secrets.randbits(FREE_BITS), is_forced=is_forced and may_force)
         return Publisher(
             target,
             node,

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, Identity, PublisherId, PublisherMark
+from vizd.events.simulations import gives_way, is_simulated
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import CallError, StatusName
 
@@ -72,7 +73,7 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId, *, is_f
     """Check that a publisher may replace the one that is connected with its node number.
 
     Each publisher replaces its own earlier stream, and a node replaces a watcher that has published for it. A simulated
-    node gives way to a real one, unless it is forced. Otherwise it replaces, and is replaced by, any node of its name.
+    node gives way to a real one, unless it is forced. Of a forced node and a real one, the newer wins.
 
     :param is_fenced: a newer process has replaced the publisher.
     :raises CallError: the publisher is a simulated node that has to give way.
@@ -96,7 +97,9 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId, *, is_f
             " cannot use this number: give each node its own number",
             publisher,
         )
-    if publisher != connected and publisher.is_node_itself and connected.is_node_itself:
+    are_real = publisher.is_node_itself and connected.is_node_itself
+    are_simulated = gives_way(publisher.incarnation) and is_simulated(connected.incarnation)
+    if publisher != connected and (are_real or are_simulated):
         if is_fenced:
             raise _fenced_error(publisher)
         raise EarlierProcessRuns(

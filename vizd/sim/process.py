@@ -20,6 +20,7 @@ CLOSE_TIMEOUT_S = 1.0
 
 WaitUntilCleared = Callable[[], Awaitable[object]]
 """A publisher awaits this before each message, to be cleared for sending. It waits while the process is silent."""
+_MakePublisher = Callable[[WaitUntilCleared], Publisher]
 
 
 class _Incarnations(NamedTuple):
@@ -36,14 +37,18 @@ class _Incarnations(NamedTuple):
 class NodeProcess:
     """A process with one publisher per incarnation. Call methods on the publishers' loop, unless noted otherwise."""
 
-    def __init__(self, node: int, node_name: str, make_publisher: Callable[[WaitUntilCleared], Publisher]) -> None:
+    def __init__(
+        self, node: int, node_name: str, make_publisher: _MakePublisher, make_duplicate: _MakePublisher | None = None
+    ) -> None:
         """
         :param node: the number under which it publishes.
         :param make_publisher: creates the publisher of a new incarnation, without starting it.
+        :param make_duplicate: the same for one beside the current one, if that differs.
         """
         self._node = node
         self._name = node_name
         self._make_publisher = make_publisher
+        self._make_duplicate = make_duplicate or make_publisher
         self._may_send = asyncio.Event()
         self._may_send.set()
         self._publisher: Publisher | None = make_publisher(self._may_send.wait)
@@ -98,10 +103,10 @@ class NodeProcess:
     def start_incarnation(self) -> None:
         """Start a new incarnation if none is running. Return without waiting for it."""
         if self._publisher is None:
-            self._publisher = self._start_publisher()
+            self._publisher = self._start_publisher(self._make_publisher)
 
-    def _start_publisher(self) -> Publisher:
-        publisher = self._make_publisher(self._may_send.wait)
+    def _start_publisher(self, make: _MakePublisher) -> Publisher:
+        publisher = make(self._may_send.wait)
         closed, publishers = self._incarnations
         self._incarnations = _Incarnations(closed, (*publishers, publisher))
         # ``start`` waits for this event loop, so it has to be called from another thread.
@@ -123,7 +128,7 @@ class NodeProcess:
 
     def _start_duplicate(self) -> None:
         if self._duplicate_publisher is None and self._publisher is not None:
-            self._duplicate_publisher = self._start_publisher()
+            self._duplicate_publisher = self._start_publisher(self._make_duplicate)
 
     def _end_duplicate(self) -> None:
         if self._duplicate_publisher is not None:

@@ -74,11 +74,12 @@ class SimulationRunner:
         linger_s = max(TICK_S, min(MAX_LINGER_S, node_count / MAX_MESSAGES_PER_S))
         create_publisher = simulated_publishers(target, NODE_VERSION, self._thread, _nodes_log, **access)
 
-        def make_publisher(node: int, name: str, cleared: WaitUntilCleared) -> Publisher:
+        def make_publisher(node: int, name: str, cleared: WaitUntilCleared, *, may_force: bool = True) -> Publisher:
             max_events = cluster.uplinks[node].max_buffered_events or events_per_node
             return create_publisher(
                 node,
                 name,
+                may_force=may_force,
                 max_buffered_events=max_events,
                 max_buffered_bytes=max_events * BYTES_PER_BUFFERED_EVENT,
                 timing=StreamTiming(linger_s=linger_s),
@@ -86,9 +87,12 @@ class SimulationRunner:
                 cleared=cleared,
             )
 
-        self._processes = {
-            node: NodeProcess(node, name, partial(make_publisher, node, name)) for node, name in cluster.names.items()
-        }
+        def make_process(node: int, name: str) -> NodeProcess:
+            make = partial(make_publisher, node, name)
+            # A forced duplicate would replace the node, and not be refused.
+            return NodeProcess(node, name, make, make_duplicate=partial(make, may_force=False))
+
+        self._processes = {node: make_process(node, name) for node, name in cluster.names.items()}
         self._target = target
         self._logged_counts: tuple[int, int] | None = None
         """The numbers of connected and of running nodes that were logged last."""

@@ -64,6 +64,7 @@ class PublishingTests(TestCase):
         closed = await deferToThread(self.wait_for, daemon.http_port, id=opened["id"], open=False)
         self.assertEqual((closed["rule"], closed["subject"]), (rule, subject))
         self.assertGreaterEqual(closed["last_ms"], opened["last_ms"])
+        self.assertFalse(any(account.fenced for account in runner.accounting.nodes))
 
     def wait_for(self, port: int, **fields: Any) -> dict[str, Any]:
         """Wait for a finding with these fields, and return it."""
