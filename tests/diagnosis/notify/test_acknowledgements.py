@@ -57,6 +57,13 @@ class AcknowledgementTests(SynchronousTestCase):
         self.during(10, acknowledged(opened("a")))
         self.assertEqual(self.during(10, acknowledged(opened("a"), at_ms=2_000, by="Bo")), TOLD)
 
+    def test_they_have_a_quota_of_their_own(self) -> None:
+        for name in "abcd":
+            self.during(2, opened(name))
+        sent = [self.during(1, acknowledged(opened("a"), at_ms=at_ms)) for at_ms in range(1, 8)]
+        self.assertEqual(sent, [TOLD] * 5 + [{}] * 2)
+        self.assertEqual(self.during(30), TOLD)
+
     def test_a_reminder_that_is_due_is_sent_at_its_end(self) -> None:
         self.during(REPEAT_S - 10, opened("a"))
         self.during(20, acknowledged(opened("a")))

@@ -272,7 +272,7 @@ class Outbox:
                 continue
             if knowledge.confirmed == NOTHING or knowledge.is_muted or notice.level == ENDED:
                 continue
-            if not self._pace.try_acquire(now_s, Urgency.ANY, has_bad_news=False):
+            if not self._pace.try_acquire_acknowledgement(now_s):
                 return None
             knowledge.acknowledging_ms = acknowledgement.at_ms
             return self._compose([notice], situation, {notice.id: News.ACKNOWLEDGED})

@@ -35,6 +35,11 @@ class Quota(NamedTuple):
     burst: int
     refill_s: int
 
+    def full_after_message(self, full_s: float, now_s: float) -> float | None:
+        """Return when a bucket that is full at ``full_s`` is full after one more message; ``None``: it has no room."""
+        later_s = max(full_s, now_s) + self.refill_s
+        return later_s if later_s - now_s <= self.burst * self.refill_s else None
+
 
 QUOTAS = {
     Urgency.ANY: Quota(burst=4, refill_s=60),
@@ -47,6 +52,8 @@ The last two are reserves. So warnings and ends can't delay the message about a 
 incidents can't delay the message about a stop of writes. The reserves refill slowly, so that a long series of incidents
 causes little more than one message a minute.
 """
+_ACKNOWLEDGEMENTS = Quota(burst=5, refill_s=30)
+"""They come when an outage has used up the other quotas, and must not delay its next message either."""
 
 
 class Pace(msgspec.Struct):
@@ -57,6 +64,7 @@ class Pace(msgspec.Struct):
     :ivar delay_s: the delay after the last failure; 0 after a success.
     :ivar retry_s: when the next attempt is due after a failure.
     :ivar paused_s: until when the receiver has asked for no request at all.
+    :ivar acknowledgements_full_s: when the quota of the messages about acknowledgements is full again.
     """
 
     full_s: dict[Urgency, float] = {}
@@ -64,6 +72,7 @@ class Pace(msgspec.Struct):
     delay_s: float = 0
     retry_s: float = 0
     paused_s: float = 0
+    acknowledgements_full_s: float = 0
 
     @property
     def _next_request_s(self) -> float:
@@ -91,13 +100,19 @@ class Pace(msgspec.Struct):
             return self._pay(now_s, urgency)
         return False
 
+    def try_acquire_acknowledgement(self, now_s: float) -> bool:
+        """As ``try_acquire``, for a message about an acknowledgement. Each attempt counts."""
+        full_s = _ACKNOWLEDGEMENTS.full_after_message(self.acknowledgements_full_s, now_s)
+        if full_s is None or not self.may_request(now_s):
+            return False
+        self.acknowledgements_full_s = full_s
+        return True
+
     def _pay(self, now_s: float, urgency: Urgency) -> bool:
         """Use the first quota that is open to this urgency and has a message left. Return whether there is one."""
         for least_urgency, quota in QUOTAS.items():
-            # Each message postpones the time at which the bucket is full.
-            full_s = max(self.full_s.get(least_urgency, 0), now_s) + quota.refill_s
-            has_room = full_s - now_s <= quota.burst * quota.refill_s
-            if urgency >= least_urgency and has_room:
+            full_s = quota.full_after_message(self.full_s.get(least_urgency, 0), now_s)
+            if urgency >= least_urgency and full_s is not None:
                 self.full_s[least_urgency] = full_s
                 self.is_paid = True
                 return True
