@@ -129,6 +129,12 @@ class ExtentTests(SynchronousTestCase):
         phases = incident_with(severity="warning"), incident_with(), incident_with(may_have_lost_data=True)
         self.assertEqual(self.worsenings(*((5, each) for each in phases)), [1, 2])
 
+    def test_a_further_slow_flush_only_if_it_takes_another_minute(self) -> None:
+        well, lost = incident_with(), incident_with(may_have_lost_data=True)
+        overdue = replace(lost, headline=Headline(overdue_flushes=("a",)))
+        phases = (5, overdue), (5, well), (50, overdue), (5, well), (65, overdue), (5, well), (1, lost)
+        self.assertEqual(self.worsenings(*phases), [4, 6])
+
     def test_an_outage_that_doubles_or_returns_after_a_recovery(self) -> None:
         sizes = [(5, 4), (5, 7), (5, 8), (5, 0), (5, 8), (15, 0), (5, 1)]
         self.assertEqual(self.worsenings(*((s, incident_with(stopped_now=size)) for s, size in sizes)), [2, 6])

@@ -25,6 +25,8 @@ _SURE_STOP_MS = 5_000
 """Such a stop counts after this time. The elections with which shards recover stop them for a moment."""
 _BACK_MS = 60_000
 """A node that fails again within this time of its return has the same fault."""
+_SLOW_FLUSH_MS = 60_000
+"""After an overdue flush has finished, a further one may take so much longer."""
 _LONG_CALM_MS = 600_000
 """A critical problem after this time without one is a relapse."""
 
@@ -48,6 +50,7 @@ class Extent(msgspec.Struct):
     :ivar away_ms: the nodes whose failure is known, each with the last time at which it was away.
     :ivar danger: the highest since the last long calm.
     :ivar calm_ms: since when it has no critical problem and no restart loop; ``None`` while it has one.
+    :ivar overdue_ms: after a disproved loss, since when each further flush is overdue.
     """
 
     severity: str = SEVERITIES[-1]
@@ -59,6 +62,8 @@ class Extent(msgspec.Struct):
     away_ms: dict[int, int] = {}
     danger: _Danger = _Danger.NONE
     calm_ms: int | None = None
+    was_loss_disproved: bool = False
+    overdue_ms: dict[str, int] = {}
 
     @property
     def is_alarming(self) -> bool:
@@ -74,9 +79,8 @@ class Extent(msgspec.Struct):
             self._follow_stop(incident, now_ms),
             self._follow_danger(incident, now_ms),
             self.is_less_severe_than(incident.severity),
-            incident.impact.may_have_lost_data and not self.may_have_lost_data,
+            self._follow_loss(incident, now_ms),
         ]
-        self.may_have_lost_data = incident.impact.may_have_lost_data
         is_worse = any(signs)
         if is_worse:
             self.accept(incident, now_ms)
@@ -110,6 +114,7 @@ class Extent(msgspec.Struct):
         if self.is_less_severe_than(other.severity):
             self.severity = other.severity
         self.may_have_lost_data |= other.may_have_lost_data
+        self.was_loss_disproved |= other.was_loss_disproved
         # Not the sum, because both may count the same shards.
         self.shards = max(self.shards, other.shards)
         self.away_ms = other.away_ms | self.away_ms
@@ -150,6 +155,19 @@ class Extent(msgspec.Struct):
         last_away_ms = {node: now_ms if node in away else at_ms for node, at_ms in self.away_ms.items()}
         self.away_ms = {node: at_ms for node, at_ms in last_away_ms.items() if now_ms - at_ms < _BACK_MS}
         return any(node not in self.away_ms and node not in silenced_nodes for node in incident.headline.down_nodes)
+
+    def _follow_loss(self, incident: Incident, now_ms: int) -> bool:
+        """Return whether writes may be lost for the first time, or again after a loss was disproved."""
+        if not incident.impact.may_have_lost_data:
+            self.was_loss_disproved |= self.may_have_lost_data
+            self.may_have_lost_data = False
+        flushes = incident.headline.overdue_flushes if self.was_loss_disproved else ()
+        self.overdue_ms = {key: self.overdue_ms.get(key, now_ms) for key in flushes}
+        is_only_slow = bool(flushes) and now_ms - min(self.overdue_ms.values()) < _SLOW_FLUSH_MS
+        if self.may_have_lost_data or not incident.impact.may_have_lost_data or is_only_slow:
+            return False
+        self.may_have_lost_data = True
+        return True
 
     def _follow_danger(self, incident: Incident, now_ms: int) -> bool:
         """Return whether a forecast has come true, or there is a relapse."""
