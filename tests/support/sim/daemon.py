@@ -17,6 +17,7 @@ from vizd.daemon.log_service import disconnect_mark, known_publishers
 from vizd.diagnosis.findings.finding import Finding
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.requests import OperatorRequest
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
@@ -76,6 +77,7 @@ class SimulatedDaemon:
         self.loop = _SimulatedLoop()
         self.loop.now_s = (self.now_ms - self.start_ms) / 1_000
         self._inbox = Inbox()
+        self._requests: list[OperatorRequest] = []
         self._inbox.allowance = self.allowance
         self._builder = WindowBuilder(self.log, self.now_ms, self.now_ms - self.start_ms)
         self.calls = self.loop.run_until_complete(self._made_calls())
@@ -97,8 +99,12 @@ class SimulatedDaemon:
             self.log.append(WindowDraft(opened_ms=self.folded_ms, length_ms=0, facets=[], fragments=[], marks=marks))
 
     def append_mark(self, mark: PublisherMark) -> None:
-        """Store the request of an operator in the next window."""
+        """Store a mark in the next window."""
         self._inbox.append_mark(mark)
+
+    def submit(self, request: OperatorRequest) -> None:
+        """Store the request of an operator in the next window."""
+        self._requests.append(request)
 
     async def _made_calls(self) -> PublishCalls:
         registry = Registry()
@@ -130,7 +136,8 @@ class SimulatedDaemon:
             self.loop.now_s += self._tick_ms / 1_000
             self.publish()
             self.loop.settle(self.has_unread)
-            self._builder.tick(self._inbox.drain_messages(), self.now_ms, self.now_ms - self.start_ms)
+            requests, self._requests = self._requests, []
+            self._builder.tick(self._inbox.drain_messages(), self.now_ms, self.now_ms - self.start_ms, requests)
             self._ack_clock.advance(self._tick_ms / 1_000)
             if self.allowance is not None:
                 self._inbox.renew_allowance(self.allowance)

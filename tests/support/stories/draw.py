@@ -11,6 +11,7 @@ from tests.support.stories.story import (
     TAKEOVER_S,
     Fault,
     Kind,
+    OnCall,
     Silence,
     Span,
     Story,
@@ -47,7 +48,9 @@ def draw_story(seed: int) -> Story:
         story = replace(story, idle=(_span_near_fault(rng, story, lengths_s=(20, 60, 200)),))
     if rng.random() < 0.3:
         story = _with_downtime(rng, story)
-    return replace(story, has_seeds=rng.random() < 0.5)
+    story = replace(story, has_seeds=rng.random() < 0.5)
+    # With dice of their own, so that the operators do not change the faults of a seed.
+    return _with_operators(Random(f"operators {seed}"), story)
 
 
 def _about(rng: Random, *choices_s: float) -> float:
@@ -156,3 +159,19 @@ def _with_downtime(rng: Random, story: Story) -> Story:
     if any(downtime.overlaps(at_s - 6, at_s + 1) for at_s in requests_s):
         return story
     return replace(story, downtimes=(downtime,))
+
+
+def _with_operators(rng: Random, story: Story) -> Story:
+    """Let somebody be on call, and let the same times be silenced in other ways."""
+    silences = [each for silence in story.silences for each in _requested_as(rng, story, silence)]
+    on_call = OnCall(after_s=_about(rng, 1, 5, 15), for_s=_about(rng, 20, 1_000, 1_000))
+    return replace(story, silences=tuple(silences), on_call=on_call if rng.random() < 0.4 else None)
+
+
+def _requested_as(rng: Random, story: Story, silence: Silence) -> list[Silence]:
+    """Return the silence, a planned one, or those of two operators, the first of whom leaves while the second stays."""
+    from_s, to_s = silence.span
+    middle_s = round(from_s + to_s) / 2
+    first = silence._replace(span=Span(from_s, middle_s + 1), is_cut_short=story.has_daemon(middle_s - 5, middle_s + 2))
+    second = silence._replace(span=Span(middle_s - 1, to_s), is_planned=True)
+    return rng.choice(([silence], [silence._replace(is_planned=True)], [first, second]))

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from enum import StrEnum
 from typing import NamedTuple
 
+from tests.support.stories.acknowledgements import find_lost_reminders, find_needless_reminders
 from tests.support.stories.lost_pages import ABOUT_LOSS, find_lost_pages, find_unreported_losses
 from tests.support.stories.needless_pages import find_needless_rings
 from tests.support.stories.outcome import Outcome
@@ -35,6 +36,8 @@ def judge(story: Story, outcome: Outcome) -> list[Breach]:
         breaches.append(Breach(promise, f"the pager rings at {ring.at_s:g} s"))
     breaches += [Breach(Promise.EACH_ALERT_CLOSES, why) for why in _find_open_alerts(story, outcome)]
     breaches += [Breach(Promise.NO_FALSE_STATEMENT, why) for why in find_false_statements(story, outcome)]
+    breaches += [Breach(Promise.NO_LOST_PAGE, why) for why in find_lost_reminders(story, outcome)]
+    breaches += [Breach(Promise.NO_NEEDLESS_PAGE, why) for why in find_needless_reminders(story, outcome)]
     return breaches
 
 

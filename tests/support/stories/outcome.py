@@ -54,10 +54,26 @@ class Stop(NamedTuple):
 
 
 @dataclass
+class Acknowledged:
+    """An acknowledgement, for as long as the daemon has shown it.
+
+    :ivar incident_ids: that of its incident, and of those that this has joined.
+    :ivar has_lapsed: it has ended while its incident was open, and was not replaced.
+    """
+
+    note: str
+    at_s: float
+    incident_ids: set[str]
+    ended_s: float = math.inf
+    has_lapsed: bool = False
+
+
+@dataclass
 class Outcome:
     """:ivar end_s: the story was played until then."""
 
     stops: list[Stop] = field(default_factory=list)
     rings: list[Ring] = field(default_factory=list)
     chat: list[Told] = field(default_factory=list)
+    acknowledgements: list[Acknowledged] = field(default_factory=list)
     end_s: float = 0

@@ -10,15 +10,16 @@ from twisted.internet.task import Clock
 
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.node_process import MANY_EVENTS
+from tests.support.stories.operators import Operators
 from tests.support.stories.outcome import Outcome, Stop
 from tests.support.stories.receivers import CHAT, PAGER, Receiver, Receivers
 from tests.support.stories.story import (
     FLUSHES_APART_S,
+    REMINDER_S,
     SLOW_FLUSH_S,
     TAKEOVER_S,
     Fault,
     Kind,
-    Silence,
     Span,
     Story,
 )
@@ -28,7 +29,7 @@ from vizd.diagnosis.notify.service import TICK_S
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.diagnosis.notify.stores import MemoryStore
-from vizd.eventlog.marks import FORGOTTEN, PublisherId, PublisherMark, SilenceRequest
+from vizd.eventlog.marks import FORGOTTEN, PublisherId, PublisherMark
 from vizd.events.catalogue import EventClass
 from vizd.sim.model.encoded import EncodedEvent, decode_event
 from vizd.sim.model.replica import SLOWDOWN_MS
@@ -70,8 +71,7 @@ class _Player(Simulation):
 
         self._parts.membership.swim.has_seeds = story.has_seeds
         self._parts.schedule_repeatedly(first_ms=1_000, every_ms=1_000, act=report_probes_and_counters)
-        for silence in story.silences:
-            self._at(silence.span.from_s, self._silence, silence)
+        self._operators = Operators(story, self._outcome, self, self._at)
         for idle in story.idle:
             self._at(idle.from_s, self._parts.pause_clients, 1_000 * idle.length_s)
         for downtime in story.downtimes:
@@ -91,7 +91,7 @@ class _Player(Simulation):
     def play(self) -> Outcome:
         last_change_s = self._story.last_change_s
         last_open_s = last_change_s + _CALM_S
-        while self._now_s < min(last_open_s + 2, last_change_s + _MAX_CALM_S):
+        while self._now_s < min(last_open_s + self._last_message_s(), last_change_s + _MAX_CALM_S):
             self._step()
             if self.incidents.newest_open():
                 last_open_s = max(last_open_s, self._now_s)
@@ -100,6 +100,12 @@ class _Player(Simulation):
             self._end_stop(shard)
         self._outcome.end_s = self._now_s
         return self._outcome
+
+    def _last_message_s(self) -> float:
+        """Return how long the end of the last incident can take. It says why an alert stays open."""
+        has_open_alert = any(ring.is_open(self._now_s) for ring in self._outcome.rings)
+        # Frequent reminders can have used up the quota of the chat.
+        return 62 if self._story.on_call and has_open_alert else 2
 
     def _step(self) -> None:
         actions = self._actions[self._now_s]
@@ -114,6 +120,7 @@ class _Player(Simulation):
             # A dispatcher only logs its errors.
             assert self._dispatcher.ticked_s == self._now_s, "a tick of the dispatcher has failed"
         self._record_truth()
+        self._operators.watch(self._now_s)
 
     def take_events(self) -> list[tuple[int, EncodedEvent]]:
         events = super().take_events()
@@ -143,7 +150,7 @@ class _Player(Simulation):
 
     def _new_dispatcher(self) -> Dispatcher:
         dispatcher = Dispatcher(
-            settings=Settings(),
+            settings=Settings(repeat_s=REMINDER_S if self._story.on_call else 0),
             source=LogSource(self.folds, staleness=lambda: None, alarm=StaleAlarm("host")),
             store=self._store,
             receivers=lambda: self._receivers,
@@ -166,10 +173,6 @@ class _Player(Simulation):
         longest_ticks = round(min(downtime.length_s, _MAX_RECONNECT_S) / TICK_S)
         for node in self.names:
             self._at(self._now_s + TICK_S * self._rng.randint(0, longest_ticks), self.refused_nodes.discard, node)
-
-    def _silence(self, silence: Silence) -> None:
-        duration_ms = round(1_000 * silence.span.length_s)
-        self.append_mark(SilenceRequest(duration_ms, tuple(sorted(silence.nodes))).to_mark())
 
     def _forget(self, node: int, name: str) -> None:
         publisher = PublisherId(node, name, incarnation=1)

@@ -35,6 +35,7 @@ class Receivers:
     async def send(self, receiver: Receiver, message: Message) -> Attempt:
         incidents = tuple(map(_in_story_time, (message.routing, *message.routing["others"])))
         told = Told(self._now_s(), message.title, message.body, incidents)
+        assert not (receiver.is_pager and "ACKNOWLEDGED" in told.title), "the pager gets an acknowledgement"
         if not receiver.is_pager:
             self._outcome.chat.append(told)
         elif message.closes_alert:

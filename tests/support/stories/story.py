@@ -14,6 +14,8 @@ TAKEOVER_S = 9
 SLOW_FLUSH_S = 100
 """Longer than any flush of a simulated engine may take."""
 FLUSHES_APART_S = 14
+REMINDER_S = 30
+"""The time between reminders in a story with an operator on call."""
 
 
 class Kind(StrEnum):
@@ -89,10 +91,24 @@ class Fault:
 
 
 class Silence(NamedTuple):
-    """:ivar nodes: empty: the whole cluster."""
+    """Each has another owner.
+
+    :ivar nodes: empty: the whole cluster.
+    :ivar is_planned: it is requested at the start of the story.
+    :ivar is_cut_short: it is requested for longer, and an operator ends it.
+    """
 
     span: Span
     nodes: frozenset[int] = frozenset()
+    is_planned: bool = False
+    is_cut_short: bool = False
+
+
+class OnCall(NamedTuple):
+    """An operator who acknowledges each page after some time. The daemon then sends reminders, too."""
+
+    after_s: float
+    for_s: float
 
 
 @dataclass(frozen=True)
@@ -111,6 +127,7 @@ class Story:
     idle: tuple[Span, ...] = ()
     has_swim: bool = True
     has_seeds: bool = False
+    on_call: OnCall | None = None
 
     @property
     def shards(self) -> int:

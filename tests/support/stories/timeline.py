@@ -50,7 +50,10 @@ def _happenings(story: Story, outcome: Outcome) -> Iterator[tuple[float, str]]:
         for node, repair_s in fault.repairs_s.items():
             yield repair_s, f"{'forget' if fault.is_forgotten else 'over'}: {fault.kind} of {node}"
     for silence in story.silences:
-        yield from _start_and_end(silence.span, f"silence of {_listed(silence.nodes) or 'the cluster'}")
+        kind = "planned silence" if silence.is_planned else "silence"
+        yield from _start_and_end(silence.span, f"{kind} of {_listed(silence.nodes) or 'the cluster'}")
+    for acknowledged in outcome.acknowledgements:
+        yield from _start_and_end(Span(acknowledged.at_s, min(acknowledged.ended_s, outcome.end_s)), "acknowledged")
     for downtime in story.downtimes:
         yield from _start_and_end(downtime, "the daemon is down")
     for idle in story.idle:
