@@ -1,6 +1,7 @@
 """Tests of ``vizd.sim.process``, with a scripted daemon."""
 
 from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, store_each_life
+from tests.support.waiting import wait_until
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
@@ -115,6 +116,8 @@ class NodeProcessTests(PeerTestCase):
         self.assertEqual((second.node, second.node_name), (first.node, first.node_name))
         self.assertNotEqual(first.incarnation, second.incarnation)
         self.assertEqual(peer.ended_cleanly, 0)
+        # Before its Welcome, a publisher that is closed cancels its stream instead of ending it.
+        wait_until(lambda: all(each.connected for each in process._incarnations.publishers))
         self.on_loop(lambda: process.apply_uplink(Uplink()))
         peer.until(lambda: peer.ended_cleanly == 1)
         self.assertTrue(process.is_running)
