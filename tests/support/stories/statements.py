@@ -24,6 +24,8 @@ _DEATHS = re.compile(r"nodes? ([\d, ]+(?:and \d+)?) died", re.IGNORECASE)
 _NEW_NAME = re.compile(r"node-(\d+)b")
 _STOPPED = re.compile(r"(\d+) shards? takes? no writes")
 _DURATION = re.compile(r"(?:took no writes|may have failed)[^.]* for (?:up to |at most )?(?:(\d+) min ?)?(?:(\d+) s)?")
+_SILENCE_S = 5
+"""The daemon notices after this time that a node sends no data."""
 _STALE_S = 10
 """A statement about the present may be so old."""
 _ROUNDING_S = 2
@@ -43,8 +45,12 @@ def find_false_statements(story: Story, outcome: Outcome) -> Iterator[str]:
 
 def _wrong_causes(faults: list[Fault], told: Told) -> Iterator[str]:
     kinds = {fault.kind for fault in faults}
+    # Only Swim notices a short freeze, and it is true that the others could not reach that node.
+    freezes = (fault for fault in faults if fault.kind is Kind.FREEZE)
+    has_short_freeze = any(min(fault.repairs_s.values()) - fault.at_s < _SILENCE_S for fault in freezes)
+    title = told.title.replace("could not reach", "") if has_short_freeze else told.title
     for words, needed in _KINDS_BY_WORDS.items():
-        found = re.search(words, told.title, re.IGNORECASE)
+        found = re.search(words, title, re.IGNORECASE)
         if found and not kinds & needed:
             yield f"the title says {found[0]!r}"
 

@@ -203,6 +203,8 @@ class Headline:
     :ivar is_end_unknown: the problems may have ended before ``ended_ms``, while the daemon did not run.
     :ivar current_problems: without duplicates; ``None`` if an older daemon has stored the incident.
     :ivar overdue_flushes: the keys of their problems, if no data is lost provided that these flushes finish.
+    :ivar newest_stop_ms: as ``stop_ms``, but of the shortest stop.
+    :ivar worst_problem: the newest one of the highest severity, also if it is over.
     """
 
     clause: str = ""
@@ -228,6 +230,8 @@ class Headline:
     is_end_unknown: bool = False
     current_problems: tuple[CurrentProblem, ...] | None = None
     overdue_flushes: tuple[str, ...] = ()
+    newest_stop_ms: int = 0
+    worst_problem: CurrentProblem | None = None
 
 
 @dataclass(frozen=True, slots=True)

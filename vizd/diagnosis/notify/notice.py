@@ -206,6 +206,8 @@ class Notice(msgspec.Struct):
         lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
         is_certain = impact.stopped_now > 0
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
+        if headline.newest_stop_ms and log_ms:
+            self.outage.date_growth(now_s, newest_stop_s=now_s - (log_ms - headline.newest_stop_ms) / 1_000)
         self._follow_failures(incident)
         self.raise_outage_if_due(now_s)
         self.acknowledgement = incident.acknowledgement

@@ -18,10 +18,12 @@ class PlannedWork(msgspec.Struct):
 
     :ivar troubled_nodes: the nodes that have a problem now. ``None`` stands for a problem that is about no node.
     :ivar unplanned_nodes: those that have had one outside of a silence.
+    :ivar is_followed: it has seen a tick.
     """
 
     troubled_nodes: frozenset[int | None] = frozenset()
     unplanned_nodes: frozenset[int] = frozenset()
+    is_followed: bool = False
 
     def follow(self, incident: Incident, least_severity: str, situation: Situation) -> None:
         """Process a tick."""
@@ -33,6 +35,10 @@ class PlannedWork(msgspec.Struct):
         else:
             severe = (problem for problem in problems if level_of(problem.severity) >= level_of(least_severity))
             self.troubled_nodes = frozenset(problem.node for problem in severe)
+        # The problem that has made it severe can be over at once.
+        if not (self.troubled_nodes or self.is_followed) and incident.headline.worst_problem is not None:
+            self.troubled_nodes = frozenset({incident.headline.worst_problem.node})
+        self.is_followed = True
         self.unplanned_nodes |= situation.unsilenced(node for node in self.troubled_nodes if node is not None)
 
     def is_silenced(self, situation: Situation) -> bool:

@@ -353,8 +353,9 @@ class Schedule:
         if not held or self._situation.is_silenced:
             return
         counted = sum(notice.outage.current for notice in notices)
-        may_double = self._situation.count_threatened() >= max(1, 2 * counted)
+        uncounted = self._situation.count_threatened() - counted
         for notice, held_s in held:
+            may_double = uncounted >= max(1, notice.outage.current)
             # The text of the message has the present number.
             notice.outage.shards = max(notice.outage.shards, notice.outage.current)
             if not may_double or notice.may_have_lost_data or self.now_s - held_s >= _MAX_HOLD_S:

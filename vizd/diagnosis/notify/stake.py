@@ -34,6 +34,8 @@ It is longer than an incident waits for its end by default, so that only the end
 _LONG_STOP_S = 16
 """A stop is news after this time, even if writes never counted as back before it. Its start is known only within some
 seconds, and one of 20 s must be reported while it lasts."""
+_EVIDENCE_S = 15
+"""The verdicts of all shards that one fault has stopped follow its page within this time."""
 _LATE_STOP_S = 20
 """Shards that were reported as at risk page again if they stop for certain this long after that page, or later."""
 
@@ -110,6 +112,7 @@ class Outage(msgspec.Struct):
     :ivar paged_s: when the last bad news about the incident went out.
     :ivar is_only_risk: so far, receivers are told only that shards are at risk.
     :ivar is_mending: a node has returned since ``paged_s``, and nothing has failed since that.
+    :ivar paged_shards: how many had stopped before ``paged_s``, if that has turned out to be more than ``shards``.
     """
 
     shards: int = 0
@@ -125,6 +128,7 @@ class Outage(msgspec.Struct):
     paged_s: float = 0
     is_only_risk: bool = False
     is_mending: bool = False
+    paged_shards: int = 0
 
     @property
     def has_halved(self) -> bool:
@@ -155,6 +159,11 @@ class Outage(msgspec.Struct):
         elif self.certain_s is None:
             self.certain_s = now_s
 
+    def date_growth(self, now_s: float, newest_stop_s: float) -> None:
+        """Take a larger number as no news if all these shards had stopped before a recent page about the outage."""
+        if self.shards and newest_stop_s < self.paged_s and now_s - self.paged_s <= _EVIDENCE_S:
+            self.paged_shards = max(self.paged_shards, self.current)
+
     def raise_stake_if_due(self, now_s: float) -> bool:
         """Raise the stake if writes stop after a recovery or a risk, for long, or for twice as many shards.
 
@@ -165,7 +174,8 @@ class Outage(msgspec.Struct):
         is_reported = self.reported_s >= self.began_s
         is_long = now_s - self.began_s >= _LONG_STOP_S
         growth_s = _RECURRING_GROWTH_S if self.is_recurring else _GROWTH_S
-        has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= growth_s
+        known_shards = max(self.shards, self.paged_shards)
+        has_doubled = self.current >= 2 * known_shards and now_s - self.reported_s >= growth_s
         counts_as_recovered = self.shards == 0
         is_late_stop = False
         # The elections with which shards recover stop them for a moment.
@@ -206,5 +216,6 @@ class Outage(msgspec.Struct):
         if now_s - self.lower_s < wait_s:
             return False
         self.shards = self.current
+        self.paged_shards = 0
         self.lower_s = None
         return True

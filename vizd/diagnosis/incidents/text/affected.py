@@ -126,10 +126,10 @@ class AffectedShards:
             or (with_failing and statuses[shard].writes_reason == "failing")
         ]
 
-    def longest_stop_ms(self) -> int:
-        """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""
+    def stops_ms(self) -> list[int]:
+        """Return since when each has taken no writes, or probably none, unless it takes some."""
         shards = [self._cluster.shards.evidence[shard] for shard in (*self.stopped, *self.at_risk)]
-        return min((shard.stopped_since_ms for shard in shards), default=0)
+        return [shard.stopped_since_ms for shard in shards]
 
     def clause(self) -> str:
         """Return the worst that can be said about their writes; an empty string if all take writes now."""

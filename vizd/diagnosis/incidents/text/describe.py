@@ -106,7 +106,9 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         "actions": record.response.dropped_actions,
     }
     node_labels = labels.in_order(nodes[:MAX_NUMBERS]) if len(nodes) > MAX_LISTED else []
-    headline = replace(parts.headline, sentences=_further_sentences(parts, labels))
+    headline = replace(
+        parts.headline, sentences=_further_sentences(parts, labels), worst_problem=_worst_problem(record)
+    )
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
     from_ms = record.from_ms
@@ -188,6 +190,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     without_data = {absence.node for absence in cause.absences if absence.kind not in harmless_kinds}
     looping = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
     effects = effects_of(cluster, affected, lasting, text.sides)
+    stops_ms = affected.stops_ms()
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
@@ -197,7 +200,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         totals=total_sentences(cluster, affected) or side_sentences(cluster, effects, text.sides),
         about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
         is_recurring=bool(affected.recurring),
-        stop_ms=affected.longest_stop_ms(),
+        stop_ms=min(stops_ms, default=0),
+        newest_stop_ms=max(stops_ms, default=0),
         down_nodes=tuple(sorted(down)),
         away_nodes=tuple(sorted(down | without_data)),
         looping_nodes=tuple(sorted(looping)),
@@ -230,6 +234,12 @@ def _as_it_seems(cluster: Cluster, absence: Absence) -> Absence:
 def _current_problems(lasting: Sequence[Problem]) -> tuple[CurrentProblem, ...]:
     described = (CurrentProblem(each.node, each.rule_class.severity) for each in lasting if not each.has_ceased)
     return tuple(dict.fromkeys(described))
+
+
+def _worst_problem(record: Record) -> CurrentProblem | None:
+    worst_problems = (problem for problem in record.problems if problem.rule_class.severity == record.severity)
+    newest = max(worst_problems, key=lambda problem: problem.from_ms, default=None)
+    return CurrentProblem(newest.node, record.severity) if newest else None
 
 
 def _overdue_flushes(record: Record) -> tuple[str, ...]:
