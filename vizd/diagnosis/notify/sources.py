@@ -14,7 +14,6 @@ from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.schedules import Schedules
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.staleness import Staleness
 from vizd.state.silences import Silence, Silences
 from vizd.util.certificate_expiry import Expiry
@@ -155,7 +154,7 @@ def _current_silences(folds: ReportedFolds, staleness: Staleness | None) -> Sequ
     if staleness is not None:
         # The time of the log stands still, and a silence must end nevertheless.
         return silences.holding_at(time.now_ms + staleness.duration_ms)
-    if time.listening_ms and time.now_ms - time.listening_ms < RECONNECT_MS:
+    if folds.cluster.has_just_resumed:
         # Work that has ended while no daemon ran looks unfinished until its nodes have reconnected.
         missed = [silence for silence in silences.ended if time.paused_ms < silence.end_ms <= time.listening_ms]
         return [*silences.current, *missed]

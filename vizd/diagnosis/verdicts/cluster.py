@@ -11,6 +11,7 @@ from typing import Any
 from vizd.diagnosis.verdicts.event import Event, LogTime, group_by_mark, read_event
 from vizd.diagnosis.verdicts.nodes.daemon_load import update_load
 from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.diagnosis.verdicts.nodes.node_timeouts import NodeTimeouts
 from vizd.diagnosis.verdicts.nodes.stream_marks import ProcessChange, StreamMarks
 from vizd.diagnosis.verdicts.nodes.swim_events import SwimEvents
@@ -260,6 +261,11 @@ class Cluster:
             if key == "node":
                 named["name"] = self.node_name(value)
         return named
+
+    @property
+    def has_just_resumed(self) -> bool:
+        """Whether the daemon's last pause is so recent that a node that runs may not have reconnected yet."""
+        return self.time.listening_ms > 0 and self.time.now_ms - self.time.listening_ms < RECONNECT_MS
 
     def has_all_events(self, nodes: Iterable[int], from_ms: int) -> bool:
         """Return whether no events of these nodes are known to be missing since ``from_ms``."""
