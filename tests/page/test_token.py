@@ -1,14 +1,18 @@
 """The page's prompt for a token, with a daemon that requires one."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
 from tests.support.events.decoded import event_json
+from tests.support.page.axe import violations
 from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
+from tests.support.page.on_call import sign_in
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.reverse_proxies import Nginx
 from tests.support.tcp_proxy import Proxy
@@ -125,12 +129,72 @@ class TokenTests(PageTestCase):
         page.run("return passMinute()")
         page.wait_for("it recovers alone", lambda: page.mode == "empty" and not page.find("#token[open]"))
 
+    def test_only_a_remembered_token_reaches_new_tabs_and_signing_out_reaches_all(self) -> None:
+        page = self.open()
+        page.shown("#token [autocomplete=current-password]")
+        self.assertEqual(violations(page), [])
+        self.assertEqual(page.find("#token :checked"), [])
+        self.enter(page, TOKEN)
+        page.wait_for("it is connected", lambda: page.mode == "empty")
+        with self.new_tab(page):
+            sign_in(page, TOKEN, is_remembered=True)
+            page.wait_for("it is connected", lambda: page.mode == "empty")
+        with self.new_tab(page):
+            page.wait_for("it has not asked", lambda: page.text("#who") == "Signed in as a viewer.")
+            self.assertEqual(page.driver.get_cookies(), [])
+            page.shown("#sign-out").click()
+            page.shown("#token[open]")
+        page.shown("#token[open]")
+        self.assertNotIn("refused", page.text("#token"))
+        self.assertNotIn(TOKEN, page.run("return JSON.stringify([localStorage, sessionStorage])"))
+
+    def test_signing_out_reaches_a_tab_that_shows_something_else(self) -> None:
+        page = self.open()
+        self.enter(page, TOKEN)
+        page.wait_for("it is connected", lambda: page.mode == "empty")
+        page.visit("about:blank")
+        with self.new_tab(page):
+            self.enter(page, TOKEN)
+            page.shown("#sign-out").click()
+            page.shown("#token[open]")
+        page.driver.back()
+        page.shown("#token[open]")
+
+    @contextmanager
+    def new_tab(self, page: Page) -> Iterator[None]:
+        """Let ``page`` control a further tab with the daemon's page, until the end of the block."""
+        first = page.driver.current_window_handle
+        page.driver.switch_to.new_window("tab")
+        try:
+            page.resize(1440, 900)
+            page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
+            yield
+        finally:
+            page.driver.close()
+            page.driver.switch_to.window(first)
+
+    def test_after_too_many_wrong_tokens_the_form_stays_and_says_how_long_to_wait(self) -> None:
+        self.forgiven += r"|\b429\b"
+        page = self.open()
+
+        def is_told_to_wait() -> bool:
+            while self.daemon.get("/api/stats", **{"Vizd-Token": "wrong"})[0] != 429:
+                pass
+            sign_in(page, "wrong")
+            return "wait 1 s" in page.text("#token[open]")
+
+        page.wait_for("it says how long", is_told_to_wait)
+        page.driver.refresh()
+        sign_in(page, TOKEN)
+        page.wait_for("it is connected", lambda: page.mode == "empty")
+
     def test_each_daemon_of_a_host_has_its_own_token(self) -> None:
         nginx = Nginx(_TWO_PATHS, {"DAEMON": str(self.daemon.http_port)})
         self.addCleanup(nginx.close)
         [port] = nginx.ports
         page = self.open("/prod/", port=port)
-        self.enter(page, TOKEN)
+        self.addCleanup(page.run, "localStorage.clear()")
+        sign_in(page, TOKEN, is_remembered=True)
         page.wait_for("it is connected", lambda: page.mode == "empty")
         page.visit(f"http://127.0.0.1:{port}/test/")
         self.enter(page, "another")

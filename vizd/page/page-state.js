@@ -5,6 +5,7 @@
  * The buffer is the time that the daemon's log covers. The story is the side of the page that tells what has happened.
  */
 import { isSameStep, linkTimes, worstOf } from "./data/incidents.js";
+import { FORGOTTEN } from "./data/cluster-history.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
 import { Freshness } from "./net/freshness.js";
@@ -65,6 +66,28 @@ export class PageState {
   visit;
   /** @type {import("./net/live-stream.js").LiveStream} */
   liveStream;
+  /** @type {import("./net/fetches.js").Fetches} */
+  fetches;
+
+  /** Who is signed in, and whether the daemon has operators. */
+  get operator() {
+    return this.fetches.onCall.operator;
+  }
+
+  /** Whether an operator could act here. An action applies to the present, which a file and old data do not show. */
+  get acceptsActions() {
+    return Boolean(this.operator.has_operators) && !this.time.file && !this.isArchive && !this.isStale;
+  }
+
+  get canAct() {
+    return this.acceptsActions && Boolean(this.operator.name);
+  }
+
+  /** The labels of the nodes that are members now. */
+  get members() {
+    const { clusterHistory } = this.store;
+    return this.nodeLabels.nodes.filter(({ id }) => clusterHistory.verdict(id, Infinity)?.value !== FORGOTTEN);
+  }
 
   /** Whether the daemon asks for a token. */
   get isRefused() {

@@ -3,8 +3,10 @@
  * data a few times a second. Between them, the passing time redraws only the plots. The lanes and the heat map follow
  * one frame later, because they and the rest of the page together take longer than a frame.
  */
+import { OnCall } from "./actions/on-call.js";
 import { modelAt, nodesAt } from "./data/model.js";
 import { EventTable } from "./events/table.js";
+import { Account } from "./frame/account.js";
 import { Controls } from "./frame/controls.js";
 import { Desktop } from "./frame/desktop.js";
 import { Empty } from "./frame/empty.js";
@@ -56,6 +58,8 @@ export class Scene {
     this.story = new Story(page);
     this.table = new EventTable(page);
     this.share = new Share(page);
+    this.onCall = new OnCall(page);
+    this.account = new Account(page);
     this.timeline = new Timeline(page);
     this.controls = new Controls(page);
     this.scrolling = new Scrolling(page);
@@ -183,6 +187,8 @@ export class Scene {
       this.shards.draw(model);
     }
     this.share.draw();
+    this.onCall.draw();
+    this.account.draw();
     this.timeline.draw();
     this.controls.draw();
     const viewBox = showsCluster ? this.shards.viewBox : undefined;

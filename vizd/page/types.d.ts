@@ -88,6 +88,19 @@ interface RowSource {
   readAround(shown?: Row): void;
   close(): void;
 }
+/** What an operator can do. Its functions read what the user has entered into its `fields`. */
+type Action = {
+  title: string;
+  /** The text of the button that sends it. */
+  verb: string;
+  fields: HTMLElement[];
+  /** What it will do. */
+  effect(): string;
+  /** Undefined while the fields are incomplete. */
+  request(): [method: string, path: string, body?: object] | undefined;
+  /** What the page says when the daemon has stored it. */
+  result(answer: any): string;
+};
 type TableState = import("./events/table-state.js").TableState;
 type TablePlace = import("./events/place.js").TablePlace;
 type RowView = import("./events/row-view.js").RowView;
@@ -105,6 +118,16 @@ type HistoryPage = {
 };
 type NodeSeries = { node: number; fsync_p99: number[]; pressure: number[] };
 type Timeline = { from: number; step_ms: number; counts: Record<string, number[]>; nodes: NodeSeries[] };
+type Silence = {
+  id: string;
+  by: string | null;
+  about: string;
+  from_ms: number;
+  until_ms: number;
+  reason: string;
+  /** The page adds this: whether it had not begun at the time of the answer. */
+  isPlanned?: boolean;
+};
 type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[] };
 type Stats = {
   total_events_received: number;

@@ -104,8 +104,8 @@ export async function describeArchive() {
     const text = `This is ${article}${partName(shown)} of a long incident, from the archive. `;
     say(text, missingEnd, ...missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
   } catch (error) {
-    // After a 401, the page asks for a token.
-    if (!(error instanceof ApiError) || error.status === 401) throw error;
+    // The page asks for a token instead.
+    if (!(error instanceof ApiError) || error.isWrongToken) throw error;
     say(`The archive can’t show this: ${error.message}. `, live);
   }
 }

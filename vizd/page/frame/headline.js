@@ -7,7 +7,7 @@ import { countStakes, hasAffected, stopsWrites } from "../data/stake.js";
 import { formatClock } from "../text/clocks.js";
 import { nodesText, writesText } from "../text/counts.js";
 import { formatDuration } from "../text/numbers.js";
-import { silenceText } from "../text/silences.js";
+import { silenceText } from "../text/on-call.js";
 import { SYMBOLS } from "../text/symbols.js";
 
 const NO_DATA = "nodata";

@@ -9,6 +9,7 @@ import { formatClock, formatDate, zoneName } from "../text/clocks.js";
 import { writesText } from "../text/counts.js";
 import { atBeginning } from "../text/names.js";
 import { formatCount } from "../text/numbers.js";
+import { acknowledgementText } from "../text/on-call.js";
 import {
   add,
   byId,
@@ -145,10 +146,9 @@ export class Wall {
 
   #drawFooter(outage) {
     const { summary, isDisconnected } = this.page;
-    const silences = silenceTexts(this.page).map((text) => `${text}.`);
-    // In an old summary, "5 s ago" is no longer true.
-    const also = isDisconnected ? "" : summary?.also;
-    const notes = [...silences, outage, also].filter(Boolean).join(" ");
+    const responses = [...acknowledgementTexts(this.page), ...silenceTexts(this.page)].map((text) => `${text}.`);
+    // In an old summary, "5 s ago" is no longer true, and a silence may have ended.
+    const notes = isDisconnected ? "" : [...responses, outage, summary?.also].filter(Boolean).join(" ");
     setTexts(this.footer, notes, clusterAndTime(this.page));
   }
 }
@@ -164,6 +164,15 @@ function drawNames(cells, /** @type {Model} */ model) {
     return atBeginning(names.fitted(node, width, (text) => measure(atBeginning(text))));
   });
   cells.forEach(({ cell }, index) => setText(cell, texts[index]));
+}
+
+/** A sentence without a full stop for each acknowledgement. That of another incident than the headline's names it. */
+function acknowledgementTexts(/** @type {Page} */ { incidentsThen, summary, time }) {
+  const acknowledged = incidentsThen.filter((incident) => incident.acknowledgement);
+  const ofHeadline = acknowledged.filter(({ title }) => title === summary?.title);
+  const others = acknowledged.filter((incident) => !ofHeadline.includes(incident));
+  const textOf = ({ acknowledgement }) => acknowledgementText(acknowledgement, time.now);
+  return [...ofHeadline.map(textOf), ...others.map((incident) => `Also: ${incident.title} ${textOf(incident)}`)];
 }
 
 function createTile() {

@@ -13,6 +13,7 @@ const FIELDS = {
   "api/insight": "thresholds",
   "api/reachability": "sides",
   "api/shards": "shards",
+  "api/silences": "silences",
   "api/state": "events",
   "api/stats": "publishers",
   "api/storage": "spans",

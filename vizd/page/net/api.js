@@ -18,10 +18,16 @@ const PERMANENT_CODES = ["parameter", "not_found", "gone"];
  * A proxy can answer with any status, so only the code says what the daemon means.
  */
 export class ApiError extends Error {
-  constructor(status, message, code = undefined) {
+  constructor(status, message, code = undefined, retryAfterS = undefined) {
     super(message);
     this.status = status;
     this.code = code;
+    this.retryAfterS = retryAfterS;
+  }
+
+  /** Whether the daemon has refused the token, or the lack of one. After many wrong ones, it has another code. */
+  get isWrongToken() {
+    return ["UNAUTHENTICATED", "wrong_tokens"].includes(this.code);
   }
 
   /** Whether a later request may succeed, as after the error of a proxy, whatever its status. */
@@ -74,15 +80,26 @@ export async function get(path, parameters = {}, signal = undefined) {
   return answer;
 }
 
-/** Send one request, also with a token that was refused. Return whether the daemon has answered it with data. */
-export async function isTokenAccepted() {
-  try {
-    const answer = await send("api/stats", (response) => response.json());
-    return isFromDaemon("api/stats", answer);
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    return false;
-  }
+const readJson = (response) => response.json();
+
+/**
+ * Ask the daemon at `prefix` whose token this is, also if it has refused the page's. Returns `{name, has_operators}`.
+ * Throws ApiError.
+ */
+export async function identify(sentToken, prefix = "") {
+  const answer = await send(`${prefix}api/operator`, readJson, { sentToken });
+  if (answer?.has_operators === undefined) throw foreignAnswer();
+  return answer;
+}
+
+/**
+ * Send an action, and return the silence or the acknowledgement that the daemon has stored or ended. Throws ApiError.
+ * A refusal does not stop the page's other requests, because reading may need no token.
+ */
+export async function act(/** @type {ReturnType<Action["request"]>} */ [method, path, body]) {
+  const answer = await send(path, readJson, { method, body: JSON.stringify(body) });
+  if (answer?.until_ms === undefined) throw foreignAnswer();
+  return answer;
 }
 
 /** The parameters `from` and `to` for a range that includes [from, to]. The daemon accepts only whole numbers. */
@@ -135,20 +152,30 @@ async function receiveAll(response, arrived) {
 /** As `send`, unless the token was refused: the daemon limits how often an address may send an invalid one. */
 async function request(path, read, options = {}) {
   if (token.isRefused) throw new ApiError(401, "the daemon asks for a token", "UNAUTHENTICATED");
-  return send(path, read, options);
+  const sentToken = token.get();
+  try {
+    return await send(path, read, { ...options, sentToken });
+  } catch (error) {
+    if (!error.isWrongToken) throw error;
+    // If the user has entered another token meanwhile, try again with that one.
+    if (token.get() !== sentToken) return request(path, read, options);
+    token.onRefused();
+    throw error;
+  }
 }
 
 /**
- * GET `path`, and return what `read` makes of the response and the time at which its headers arrived.
- * @param {{parameters?: object, signal?: AbortSignal, progress?: (bytes: number) => void, waiting?: () => void}} options
+ * Request `path`, and return what `read` makes of the response and the time at which its headers arrived.
+ * @param {{parameters?: object, method?: string, body?: string, sentToken?: string, signal?: AbortSignal,
+ *   progress?: (bytes: number) => void, waiting?: () => void}} options
  */
 async function send(path, read, options = {}) {
-  const { parameters = {}, signal, progress, waiting } = options;
+  const { parameters = {}, method, body, sentToken = token.get(), signal, progress, waiting } = options;
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
-  const sentToken = token.get();
   // Not `Authorization`, which a proxy may need for its own password.
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
+  if (body) headers["Content-Type"] = "application/json";
   const silence = new SilenceTimeout(waiting !== undefined || isAboutThePast(parameters), waiting);
   const abortSignal = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
   const arrived = (bytes) => {
@@ -158,7 +185,7 @@ async function send(path, read, options = {}) {
   let response;
   let refusal;
   try {
-    response = await fetch(url, { headers, signal: abortSignal, cache: "no-store" });
+    response = await fetch(url, { method, body, headers, signal: abortSignal, cache: "no-store" });
     const headersAt = performance.now();
     if (response.ok) return await read(await receiveAll(response, arrived), headersAt);
     refusal = await errorOf(response);
@@ -170,12 +197,8 @@ async function send(path, read, options = {}) {
   } finally {
     silence.stop();
   }
-  if (needsToken(refusal)) {
-    // If the user has entered another token meanwhile, try again with that one.
-    if (token.get() !== sentToken) return request(path, read, options);
-    token.onRefused();
-  }
-  throw new ApiError(errorStatus(response, refusal), refusal.message ?? `HTTP ${response.status}`, refusal.code);
+  const message = refusal.message ?? `HTTP ${response.status}`;
+  throw new ApiError(errorStatus(response, refusal), message, refusal.code, response.headers.get("Retry-After") ?? 1);
 }
 
 /** Whether a request has the time `at`, or a range that has ended. Others must fail soon, or a live view would stand. */
@@ -241,11 +264,9 @@ async function errorOf(response) {
   return { code, message };
 }
 
-const needsToken = (refusal) => refusal.code === "UNAUTHENTICATED";
-
 function errorStatus(response, refusal) {
   // Behind a proxy with a password, the daemon refuses a token with 403.
-  if (needsToken(refusal)) return 401;
+  if (refusal.code === "UNAUTHENTICATED") return 401;
   // A 401 without the daemon's error is from the proxy, and a token would not help.
   return response.status === 401 ? 0 : response.status;
 }

@@ -143,8 +143,9 @@ function fillButton(button, incident, isFull) {
   const secondSentence = isFull ? incident.rest : "";
   setPieces(symbol, ["glyph", glyphOf(incident)], ["unseen", incident.severity]);
   setText(time, formatMinute(incident.from_ms));
-  if (loss) setPieces(title, incident.title, " ", ["red", loss]);
-  else setPieces(title, incident.title);
+  const { acknowledgement } = incident;
+  const response = acknowledgement && ` Acknowledged by ${acknowledgement.by}.`;
+  setPieces(title, incident.title, loss && " ", loss && ["red", loss], response);
   setText(lasted, duration);
   setText(rest, secondSentence);
   setAttributes(button, { "data-incident": incident.id, "data-open": end === undefined });

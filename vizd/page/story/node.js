@@ -41,10 +41,14 @@ export class NodeStory {
 }
 
 class OneNode {
+  #id;
+
   constructor(/** @type {Page} */ page, parent) {
     this.page = page;
     this.root = add(parent, "div");
     this.heading = panelHeading(this.root, page, { hasEvents: true });
+    this.silence = add(this.heading.second.parentNode, "button.button.silence", "Silence");
+    onClick(this.silence, () => page.scene.onCall.silenceNode(this.#id));
     this.compare = add(this.heading.second.parentNode, "button.button.compare", "Compare with an hour earlier");
     onClick(this.compare, () => {
       const [from] = page.time.range(page.plotWidth);
@@ -61,6 +65,8 @@ class OneNode {
     const { page } = this;
     const node = model.byNode.get(id);
     setText(this.heading.title, node?.title ?? `Node ${id}`);
+    this.#id = id;
+    setHidden(this.silence, !page.canAct || page.isPast || !model.nodes.includes(node));
     setHidden(this.compare, !page.hasHourBefore(model.at));
     this.storage.draw(model, id);
     if (!node) {

@@ -2,13 +2,10 @@
 import { ApiError, downloadFile, getReport } from "../net/api.js";
 import { archivedFile } from "../net/page-path.js";
 import { formatBytes } from "../text/numbers.js";
-import { byId, copyText, onClick, setAttribute, setText } from "../ui/dom.js";
-
-/** For how long the notice about the result stays. */
-const NOTICE_MS = 5_000;
+import { byId, copyText, onClick, setAttribute } from "../ui/dom.js";
+import { notice } from "../ui/notice.js";
 
 export class Share {
-  #noticeTimer;
   #isSaving = false;
 
   constructor(/** @type {Page} */ page) {
@@ -43,14 +40,14 @@ export class Share {
   async copyLink() {
     // The URL may still wait for the last change.
     this.page.url.updateNow();
-    if (await copyText(location.href)) this.#say("The link is copied.");
-    else this.#say("The browser does not allow copying: copy the address of this page.");
+    if (await copyText(location.href)) notice("The link is copied.");
+    else notice("The browser does not allow copying: copy the address of this page.");
   }
 
   /** Copy `text`, and say so. `what` names it at the beginning of a sentence. */
   async copy(text, what) {
-    if (await copyText(text)) this.#say(`${what} is copied.`);
-    else this.#say(`The browser does not allow copying: ${text}`, { stays: true });
+    if (await copyText(text)) notice(`${what} is copied.`);
+    else notice(`The browser does not allow copying: ${text}`, { stays: true });
   }
 
   async copyReport() {
@@ -68,8 +65,8 @@ export class Share {
     const incident = this.#incident;
     if (!incident || this.#isSaving) return;
     this.#isSaving = true;
-    const showProgress = (bytes) => this.#say(`Loading the events: ${formatBytes(bytes)}.`, { stays: true });
-    const showWaiting = () => this.#say("Waiting for the daemon, which is busy.", { stays: true });
+    const showProgress = (bytes) => notice(`Loading the events: ${formatBytes(bytes)}.`, { stays: true });
+    const showWaiting = () => notice("Waiting for the daemon, which is busy.", { stays: true });
     showProgress(0);
     try {
       await this.#attempt("Not saved", async () => {
@@ -85,16 +82,10 @@ export class Share {
   /** Show the text that `act` returns, or why its request has failed. */
   async #attempt(failure, act) {
     try {
-      this.#say(await act());
+      notice(await act());
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      this.#say(`${failure}: ${error.message}`);
+      notice(`${failure}: ${error.message}`);
     }
-  }
-
-  #say(text, { stays = false } = {}) {
-    setText(byId("notice"), text);
-    clearTimeout(this.#noticeTimer);
-    if (!stays) this.#noticeTimer = setTimeout(() => setText(byId("notice"), ""), NOTICE_MS);
   }
 }

@@ -1,4 +1,7 @@
-/** The numbered steps of an incident. A click on a step goes to it, and pointing at it marks it in the plots. */
+/**
+ * The numbered steps of an incident, and among them the actions of operators. A click on a step goes to it, and pointing
+ * at it marks it in the plots.
+ */
 import { colourOf } from "../data/stake.js";
 import { stepText } from "../events/subject.js";
 import { formatDate, formatTenths } from "../text/clocks.js";
@@ -49,20 +52,28 @@ export class Steps {
     const current = page.step ?? incident.steps.findLast((step) => step.at_ms <= instant);
     const spanMs = incident.steps.at(-1)?.at_ms - incident.steps[0]?.at_ms;
     const hasDates = !isNarrow && spanMs >= DAY_MS;
-    showEach(this.list, shown, this.#createRow.bind(this), (row, { step, number }, index) => {
-      const [date, badge, button, text, events] = row.children;
+    const rows = withActions(shown, incident.actions ?? []);
+    showEach(this.list, rows, this.#createRow.bind(this), (row, { step, number }, index) => {
+      const [date, badge, button, actionTime, text, events] = row.children;
       // The heading of the steps has the date of the incident's start.
-      const previousMs = shown[index - 1]?.step.at_ms ?? incident.from_ms;
+      const previousMs = rows[index - 1]?.step.at_ms ?? incident.from_ms;
       const beginsDay = hasDates && formatDate(step.at_ms) !== formatDate(previousMs);
-      const time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
-      const isOpen = incident.open && !step.over;
+      // A silence can be older than the incident.
+      const isEarlier = !number && step.at_ms < incident.from_ms;
+      let time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
+      if (isEarlier) time = "before";
+      const isOpen = Boolean(number) && incident.open && !step.over;
       setText(date, beginsDay ? formatDate(step.at_ms) : "");
       setHidden(date, !beginsDay);
-      setText(badge, String(number));
+      setText(badge, String(number ?? ""));
+      setHidden(button, !number);
+      setHidden(actionTime, Boolean(number));
+      setText(actionTime, number ? "" : time);
       setTexts(button, time);
       setText(text, step.text);
       setHidden(events, step !== current);
       setAttributes(row, {
+        "data-action": !number,
         "data-narrow": isNarrow,
         "data-open": isOpen && colourOf(incident),
         "data-pointed": step === page.pointedStep,
@@ -91,16 +102,28 @@ export class Steps {
       element("span.date"),
       element("span.number"),
       button,
+      element("time"),
       element("span.text"),
       events,
     ]);
-    for (const name of ["pointerenter", "focusin"])
-      row.addEventListener(name, () => page.pointAtStep(currentItem()?.step));
+    const currentStep = () => (currentItem()?.number ? currentItem().step : undefined);
+    for (const name of ["pointerenter", "focusin"]) row.addEventListener(name, () => page.pointAtStep(currentStep()));
     for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));
     return onClick(row, ({ target }) => {
-      const { step } = currentItem();
+      const step = currentStep();
+      if (!step) return;
       if (target === events) page.openEvents({ text: stepText(step, page.nodeLabels.nodes), hasGauges: false });
       page.goToStep(step);
     });
   }
+}
+
+/** Insert each action before the first step that is later. An action has no `number`. */
+function withActions(numbered, actions) {
+  const rows = [...numbered];
+  for (const step of actions) {
+    const index = rows.findIndex((row) => row.step.at_ms > step.at_ms);
+    rows.splice(index < 0 ? rows.length : index, 0, { step });
+  }
+  return rows;
 }

@@ -1,0 +1,116 @@
+"""A daemon with operators and an open incident, and what a user does on its page."""
+
+import atexit
+import json
+import tempfile
+import time
+import urllib.request
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+from selenium.webdriver import Keys
+
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.page.case import alive, elected
+from tests.support.page.chromium import Page
+from tests.support.page.content import PATIENCE_S
+from tests.support.processes.daemon import Daemon
+from vizd.client.publisher import Publisher
+
+__all__ = ["ANA", "BEN", "BEN_NAME", "LONG_NAMES", "VIEWER", "Night", "is_in_sight", "sign_in"]
+
+ANA = "token-of-ana-0123456789"
+BEN = "token-of-ben-0123456789"
+VIEWER = "token-of-a-viewer-0123456789"
+_OF_NODES = "token-of-the-nodes-0123456789"
+BEN_NAME = "<b>Benedikta</b> Oberhollenzer-Wolkenstein of the storage team"
+LONG_NAMES = (
+    "frankfurt-primary-storage-replica-with-a-long-name",
+    "amsterdam-secondary-archive-host-in-the-second-rack",
+    "stockholm-tertiary-witness-machine-behind-the-firewall",
+)
+_IS_IN_SIGHT = """
+const element = document.querySelector(arguments[0]);
+const {left, right, top, bottom} = element.getBoundingClientRect();
+return [top + 2, bottom - 2].every(y => element.contains(document.elementFromPoint((left + right) / 2, y)));
+"""
+
+
+class Night:
+    """Three nodes, of which the third has died. It runs until ``close``, or the end of the process.
+
+    :ivar operators: the daemon's file of operators.
+    :ivar link: the path and query of a notification's link.
+    """
+
+    def __init__(self, *options: str, names: tuple[str, ...] = LONG_NAMES, is_reading_open: bool = False) -> None:
+        self._stack = ExitStack()
+        atexit.register(self.close)
+        folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory()))
+        self.operators = folder / "operators"
+        self.operators.write_text(f"{ANA} Ana\n{BEN} {BEN_NAME}\n")
+        options += (f"--operator-token-file={self.operators}",)
+        if not is_reading_open:
+            for option, token in (("token-file", VIEWER), ("publish-token-file", _OF_NODES)):
+                (folder / option).write_text(f"{token}\n")
+                options += (f"--{option}={folder / option}",)
+        self.daemon = Daemon(*options)
+        self._stack.callback(self.daemon.kill)
+
+        nodes = [self._start_node(number, name) for number, name in enumerate(names, 1)]
+        nodes[2].close(0)
+        self._tell(nodes[0], event_json("Swim.Confirm", node=3))
+        self.daemon.wait_until(lambda: any(each["shards"] for each in self.ask("/api/incidents")["incidents"]))
+        self.incident_id = self.ask("/api/incidents")["incidents"][0]["id"]
+        self.link = f"/?incident={self.incident_id}"
+
+    def _start_node(self, number: int, name: str) -> Publisher:
+        node = Publisher(f"127.0.0.1:{self.daemon.grpc_port}", number, name, token=_OF_NODES)
+        node.start()
+        self._stack.callback(node.close, 0)
+        self._tell(node, alive(number), elected(number, number))
+        return node
+
+    def _tell(self, node: Publisher, *events: dict[str, Any]) -> None:
+        now_ms = time.time_ns() // 1_000_000
+        node.emit_all(event_of(event | {"ts": now_ms}) for event in events)
+        assert node.flush(PATIENCE_S), node.stats
+
+    def ask(self, path: str, method: str = "GET", **body: Any) -> Any:
+        """Send a request as Ben, and return the answer."""
+        url = f"http://127.0.0.1:{self.daemon.http_port}{path}"
+        data = json.dumps(body).encode() if body else None
+        request = urllib.request.Request(url, data, {"Vizd-Token": BEN}, method=method)
+        with urllib.request.urlopen(request, timeout=PATIENCE_S) as response:
+            return json.load(response)
+
+    def acknowledgement(self) -> dict[str, Any] | None:
+        return self.ask(f"/api/incidents/{self.incident_id}")["incident"]["acknowledgement"]
+
+    def silences(self) -> list[dict[str, Any]]:
+        return self.ask("/api/silences")["silences"]
+
+    def undo_actions(self) -> None:
+        for silence in self.silences():
+            self.ask(f"/api/silences/{silence['id']}", "DELETE")
+        if self.acknowledgement():
+            self.ask(f"/api/incidents/{self.incident_id}/acknowledgement", "DELETE")
+
+    def close(self) -> None:
+        self._stack.close()
+
+
+def sign_in(page: Page, token: str, *, is_remembered: bool = False) -> None:
+    """Fill in the form for a token, as soon as it is open, and send it."""
+    field = page.shown("#token[open] [type=password]")
+    if is_remembered:
+        page.shown("#token [type=checkbox]").click()
+    field.clear()
+    field.send_keys(token, Keys.ENTER)
+
+
+def is_in_sight(page: Page, selector: str) -> bool:
+    """Return whether the first element that matches is within the window, and not covered."""
+    return page.run(_IS_IN_SIGHT, selector)

@@ -1,0 +1,73 @@
+/** Who has acknowledged the shown incident, the silences, and the buttons with which an operator changes them. */
+import { acknowledgementText, minuteText, silenceText } from "../text/on-call.js";
+import { byId, element, onClick, setAttribute, setHidden, setText, showEach } from "../ui/dom.js";
+import { ActionForm } from "./form.js";
+import { acknowledge, endSilence, silence, withdraw } from "./kinds.js";
+
+export class OnCall {
+  constructor(/** @type {Page} */ page) {
+    this.page = page;
+    this.form = new ActionForm(page);
+    const offer = (id, actionOf) => onClick(byId(id), () => page.incident && this.form.open(actionOf(page.incident)));
+    offer("acknowledge", (incident) => acknowledge(page, incident));
+    offer("withdraw", (incident) => withdraw(page, incident));
+    offer("silence", (incident) => silence(page, incident.nodes));
+    onClick(byId("sign-in-to-act"), () => page.liveStream.prompt.open());
+  }
+
+  silenceNode(node) {
+    this.form.open(silence(this.page, [node]));
+  }
+
+  draw() {
+    this.#drawResponse();
+    this.#drawSilences();
+    this.form.draw();
+  }
+
+  #drawResponse() {
+    const { incident, time, acceptsActions, canAct, hasPanel, isPast, isPhone } = this.page;
+    const root = byId("response");
+    // On a phone, the story is below the plots, but these buttons must be on the first screen.
+    const parent = byId(isPhone ? "page" : "story");
+    if (root.parentNode !== parent) parent.insertBefore(root, byId(isPhone ? "events" : "silences"));
+
+    // This is its newest version, also in a view of the past.
+    const acknowledgement = incident?.acknowledgement;
+    const hasButtons = acceptsActions && Boolean(incident?.open) && !hasPanel;
+    setHidden(root, !acknowledgement && !hasButtons);
+    setText(byId("acknowledged"), acknowledgement ? acknowledgedText(acknowledgement, time.now) : "");
+    setText(
+      byId("of-present"),
+      hasButtons && isPast ? "This incident is still open. Actions apply to the present." : "",
+    );
+    setHidden(byId("response-buttons"), !hasButtons);
+    setHidden(byId("sign-in-to-act"), canAct);
+    setHidden(byId("acknowledge"), !canAct);
+    setHidden(byId("silence"), !canAct);
+    setHidden(byId("withdraw"), !canAct || !acknowledgement);
+  }
+
+  /** The list is that of the present. In the past and in a file, the steps of an incident have its silences. */
+  #drawSilences() {
+    const { time, fetches, isOutOfDate, canAct } = this.page;
+    const isCurrent = time.isLive && !isOutOfDate;
+    const silences = isCurrent ? fetches.onCall.silences.filter(({ until_ms }) => until_ms > time.now) : [];
+    const textOf = (each) => `${silenceText(each, time.now, each.isPlanned && each.from_ms > time.now)}.`;
+    const createRow = (current) => {
+      const end = () => this.form.open(endSilence(current(), textOf(current())));
+      return element("li", [element("span"), onClick(element("button.button", "End"), end)]);
+    };
+    setHidden(byId("silences"), !silences.length);
+    showEach(byId("silences"), silences, createRow, (row, each) => {
+      const [sentence, button] = row.children;
+      setText(sentence, textOf(each));
+      setHidden(button, !canAct);
+      setAttribute(button, "aria-label", `End: ${textOf(each)}`);
+    });
+  }
+}
+
+function acknowledgedText(acknowledgement, nowMs) {
+  return `${acknowledgementText(acknowledgement, nowMs)}, until ${minuteText(acknowledgement.until_ms, nowMs)}.`;
+}

@@ -1,0 +1,60 @@
+/** Fetches who is signed in, and the active and planned silences. */
+import { LIVE_PAGE } from "../frame/archive.js";
+import { ApiError, get, identify } from "./api.js";
+import { token } from "./token.js";
+
+/** Without a token for reading, only this request finds that an operator's token is revoked, or accepted again. */
+const OPERATOR_EVERY_MS = 60_000;
+/** The stream reports the active silences at once, but not the planned ones. */
+const SILENCES_EVERY_MS = 10_000;
+
+export class OnCallFetch {
+  /** @type {{name?: string, has_operators?: boolean, isRefused?: boolean}} empty until the daemon has answered */
+  operator = {};
+  /** @type {Silence[]} */
+  silences = [];
+  /** The ids of the summary's silences at the last request; undefined: the request is due anyway. */
+  #activeIds;
+
+  constructor(/** @type {Page} */ page, /** @type {import("./schedule.js").Schedule} */ schedule) {
+    this.page = page;
+    this.schedule = schedule;
+  }
+
+  runIfDue() {
+    const { schedule } = this;
+    const { time, store, isArchive } = this.page;
+    schedule.runIfDue("operator", OPERATOR_EVERY_MS, () => this.#fetchOperator());
+    if (time.file || isArchive || schedule.isRunning("silences")) return;
+    const activeIds = String(store.incidents.summary?.silences?.map(({ id }) => id));
+    const run = activeIds === this.#activeIds ? "runIfDue" : "run";
+    this.#activeIds = activeIds;
+    schedule[run]("silences", SILENCES_EVERY_MS, () => this.#fetchSilences());
+  }
+
+  /** Request the silences at the next check of the schedule. */
+  refreshSilences() {
+    this.#activeIds = undefined;
+  }
+
+  async #fetchOperator() {
+    const sent = token.get();
+    let operator;
+    try {
+      // A file of the archive does not name the operator, but its daemon does.
+      operator = await identify(sent, LIVE_PAGE ?? "");
+    } catch (error) {
+      if (!(error instanceof ApiError && error.isWrongToken)) throw error;
+      // If reading needs a token, the other requests open its form. Otherwise only operators' tokens are refused.
+      operator = { has_operators: true, isRefused: true };
+    }
+    if (sent === token.get()) this.operator = operator;
+    this.page.changed();
+  }
+
+  async #fetchSilences() {
+    const { silences, at_ms: answeredAt } = await get("api/silences");
+    this.silences = silences.map((silence) => ({ ...silence, isPlanned: silence.from_ms > answeredAt }));
+    this.page.changed();
+  }
+}
