@@ -187,6 +187,9 @@ class NightTests(OnCallCase):
         one.wait_until(lambda: one.get("/ready")[0] == 503)
         status, answer = self.curl(one, "bo", "POST /api/silences", {"duration_ms": HOUR_MS})
         self.assertEqual((status, answer["error"]["code"]), (503, "not_stored"))
+        one.wait_until(lambda: "stale" in self.read(one, "/api/silences"))
+        self.assertIn("no silence has ended", self.run_as(one, "ana", "silence", "off", status=1))
+        self.assertIn("nothing is known about the time after", self.run_as(one, "ana", "silence", "list"))
         server.ask("CLIENT", "UNPAUSE")
         two.wait_until(lambda: [each["by"] for each in self.read(two, "/api/silences")["silences"]] == ["Ana"])
 

@@ -111,6 +111,7 @@ async def _print_list(options: CommonOptions) -> None:
     async with options.api() as api:
         answer = await ActionClient(api).silences()
     output = Output(options.is_json)
+    output.warn_if_stale(answer)
     for each in answer["silences"]:
         if output.is_json:
             output.print_json(each)
@@ -217,6 +218,9 @@ async def _end_by_http(options: CommonOptions, silence_id: str | None, ends_all:
         else:
             chosen = [each for each in listed["silences"] if ends_all or _is_own_and_active(each, name, now_ms)]
             ended = await _end_each(client, chosen)
+        if not ended and "stale" in listed:
+            # The list may lack a silence that another daemon has stored, and that would then stay without a word.
+            raise DaemonError(f"no silence has ended: try again later, or at another daemon. {listed['stale']['text']}")
         staying = (await client.silences())["silences"]
     if options.is_json:
         Output(is_json=True).print_json({"ended": len(ended), "silences": staying})
