@@ -8,7 +8,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from twisted.trial.unittest import TestCase
 
 from tests.support.search import examples, given
-from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.marks import INTERRUPTED, PublisherId, PublisherMark
 from vizd.events.simulations import simulated_incarnation
 from vizd.events.watchers import STAND_IN
 from vizd.ingest import registry as registry_module
@@ -349,6 +349,22 @@ class Ownership(RegistryTests):
         self.registry.disconnect(self.connect(PublisherId(1, "one", 0xB)))
         self.assertFault("FAILED_PRECONDITION", "0x000000000000000a", self.connect)
         self.connect(PublisherId(1, "one", 0xB))
+
+    def test_a_process_that_the_daemon_has_interrupted_returns_when_a_second_one_has_ended(self) -> None:
+        second = PublisherId(1, "one", 0xB)
+        self.registry.disconnect(self.connect(), INTERRUPTED)
+        stream = self.connect(second)
+        self.assertFault("ALREADY_EXISTS", "another process is connected", self.connect)
+        self.registry.disconnect(stream)
+        self.registry.disconnect(self.connect())
+        self.assertFault("FAILED_PRECONDITION", "replaced", self.connect, second)
+
+    def test_a_process_that_has_returned_is_fenced_by_its_next_one(self) -> None:
+        self.registry.disconnect(self.connect(), INTERRUPTED)
+        self.registry.disconnect(self.connect(PublisherId(1, "one", 0xB)))
+        self.registry.disconnect(self.connect())
+        self.connect(PublisherId(1, "one", 0xC))
+        self.assertFault("FAILED_PRECONDITION", "replaced", self.connect)
 
     def test_each_new_incarnation_fences_all_earlier_ones(self) -> None:
         for incarnation in range(5):

@@ -7,10 +7,11 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.windows import Windows
 from tests.support.search import examples, given
-from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.daemon.log_service import known_publishers
+from vizd.eventlog.marks import CLOSED, INTERRUPTED, PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
 from vizd.ingest.errors import CallError
-from vizd.ingest.registry import KnownPublisher, Registry
+from vizd.ingest.registry import Registry
 from vizd.state.stored_publishers import StoredPublishers
 
 PUBLISHERS = [PublisherId(node, name, process) for node in (1, 2) for name in ("a", "b") for process in (7, 8)]
@@ -19,7 +20,7 @@ CALLS = st.lists(
     st.one_of(
         st.tuples(st.just("connect"), st.sampled_from(PUBLISHERS), SEQS, st.integers(0, 3)),
         st.tuples(st.just("send"), st.sampled_from((1, 2)), st.integers(0, 3), st.integers(0, 3), st.integers(0, 2)),
-        st.tuples(st.just("disconnect"), st.sampled_from((1, 2))),
+        st.tuples(st.just("disconnect"), st.sampled_from((1, 2)), st.sampled_from((CLOSED, INTERRUPTED))),
         st.tuples(st.just("silence"), st.sampled_from((1, 2))),
     ),
     max_size=30,
@@ -30,7 +31,7 @@ CALLS = st.lists(
 def known(registry: Registry) -> dict[PublisherId, tuple[Any, ...]]:
     """Return the data from which a registry answers ``Hello``."""
     return {
-        publisher: (data.stored_through, data.accounted_through, data.given_up, data.fenced)
+        publisher: (data.stored_through, data.accounted_through, data.given_up, data.fenced, data.is_interrupted)
         for publisher, data in registry._known.by_id.items()
     }
 
@@ -80,9 +81,9 @@ class Daemon:
         marks.append(PublisherMark(data.publisher, first_seq, last_seq, lost=intake.lost, given_up=data.given_up))
         return marks
 
-    def disconnect(self, node: int) -> list[PublisherMark]:
+    def disconnect(self, node: int, end: str = CLOSED) -> list[PublisherMark]:
         stream = self.registry.streams.get(node)
-        return self.registry.disconnect(stream) if stream else []
+        return self.registry.disconnect(stream, end) if stream else []
 
     def silence(self, node: int) -> list[PublisherMark]:
         stream = self.registry.streams.get(node)
@@ -92,13 +93,8 @@ class Daemon:
         """Return a daemon that was restored from a keyframe of this one."""
         daemon = Daemon()
         daemon.positions.restore(list(self.positions.keyframe()))
-        for publisher, stored in daemon.positions:
-            through = stored.stored_through
-            daemon.registry.add_stored_publisher(
-                KnownPublisher(
-                    publisher, through, through, stored.accounted_through, stored.given_up, fenced=stored.fenced
-                )
-            )
+        for each in known_publishers(daemon.positions):
+            daemon.registry.add_stored_publisher(each)
         return daemon
 
 
@@ -115,6 +111,18 @@ class StoredPublishersTests(SynchronousTestCase):
             first.do("disconnect", node)
         for method, *arguments in after:
             self.assertEqual(second.do(method, *arguments), first.do(method, *arguments))
+
+    def test_a_second_process_that_connects_first_after_a_restart_does_not_lock_out_the_first(self) -> None:
+        first, second = PublisherId(1, "one", 0xA), PublisherId(1, "one", 0xB)
+        daemon = Daemon()
+        daemon.do("connect", first, 1, 0)
+        daemon.do("disconnect", 1, INTERRUPTED)
+        daemon = daemon.restarted()
+        daemon.do("connect", second, 1, 0)
+        daemon.do("disconnect", 1)
+        daemon = daemon.restarted()
+        daemon.do("connect", first, 1, 0)
+        self.assertEqual(daemon.positions.connected(), [first])
 
     def test_a_keyframe_says_which_publishers_are_connected(self) -> None:
         daemon = Daemon()

@@ -154,6 +154,16 @@ class RestartTests(SynchronousTestCase):
         self.assertEqual(len(of_node["disconnected"]), 1)
         self.assertEqual(again.get("/api/state")[1]["unknown"], [7])
 
+    def test_a_second_process_that_connects_first_after_a_crash_does_not_lock_out_the_node(self) -> None:
+        daemon = self.start()
+        with contextlib.closing(daemon.publisher(7, "seven")) as node:
+            self.publish(node, 0)
+            daemon.end(signal.SIGKILL)
+        again = self.start()
+        Publisher(again.grpc_port, 7, "seven", incarnation=100).close()
+        with contextlib.closing(again.publisher(7, "seven")) as node:
+            self.assertEqual(node.welcome.stored_through, 20)
+
     def test_two_daemons_cannot_use_the_same_directory(self) -> None:
         self.start()
         ended = run_to_end("--port=0", "--grpc-port=0", "--data-dir", str(self.directory))

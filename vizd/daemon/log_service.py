@@ -77,8 +77,11 @@ def open_log(
         monotonic=monotonic,
     )
     _restore_folds(folds, log, config.buffer_ms)
-    for publisher in known_publishers(folds.publishers):
-        registry.add_stored_publisher(publisher)
+    # A daemon that has died could not mark the ends of its streams. ``LogService`` does that at the start.
+    unmarked = set(folds.publishers.connected())
+    for known in known_publishers(folds.publishers):
+        known.is_interrupted |= known.publisher in unmarked
+        registry.add_stored_publisher(known)
     return log
 
 
@@ -115,6 +118,7 @@ def known_publishers(publishers: StoredPublishers, node: int | None = None) -> I
                 accounted_through=stored.accounted_through,
                 given_up=stored.given_up,
                 fenced=stored.fenced,
+                is_interrupted=stored.is_interrupted,
                 restate=publishers.has_to_restate(publisher),
             )
 

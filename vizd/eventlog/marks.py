@@ -185,6 +185,11 @@ class PublisherMark(msgspec.Struct, frozen=True):
         return not is_watcher(self.publisher.incarnation)
 
     @property
+    def interrupts_process(self) -> bool:
+        """Whether a daemon has ended the stream of a node's own process, which probably runs on, and reconnects."""
+        return self.end == INTERRUPTED and not self.publisher.is_of_watcher
+
+    @property
     def forgets_node(self) -> bool:
         """Whether the mark is an operator's request to forget its node."""
         return self.end == FORGOTTEN and self.publisher.incarnation != SIMULATION_END

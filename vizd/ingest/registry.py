@@ -4,8 +4,9 @@ A publisher is an *incarnation*: one process of a node. It numbers its events wi
 ``docs/reference/grpc.md``, "Order" and "One publisher per node", and a violation raises ``CallError``.
 
 A node's process keeps its number while it sends. When it has ended or fallen silent, the next incarnation *fences* it:
-it may then not connect again. A *watcher* is a process that observes a node from outside, and publishes for it while
-the node itself does not.
+it may then not connect again. A process whose stream a daemon has ended is not fenced: after a restart of the daemon, a
+second process can connect first, and must not lock it out. A *watcher* is a process that observes a node from outside,
+and publishes for it while the node itself does not.
 
 The registry uses no gRPC, threads or clock. Methods that change the state of a stream return *marks*: records of the
 change, which the caller appends to the log.
@@ -148,6 +149,7 @@ class KnownPublisher:
     :ivar accounted_through: all seqs up to this one were received or are counted as lost.
     :ivar given_up: the highest ``Events.dropped`` that it has sent.
     :ivar fenced: a newer process has replaced this one, so it may not connect again.
+    :ivar is_interrupted: a daemon has ended its last stream. It may still run, so the next process does not fence it.
     :ivar skew_ms: its clock minus the daemon's, as last marked; ``None``: the next measurement has to be marked.
     :ivar restate: the log lacks events that were acked. Each ``Welcome`` asks the node to send its state again, until
         it has sent an ``Events`` message.
@@ -160,6 +162,7 @@ class KnownPublisher:
     accounted_through: int
     given_up: int = 0
     fenced: bool = False
+    is_interrupted: bool = False
     skew_ms: int | None = None
     restate: bool = False
     has_incarnation_warning: bool = False
@@ -230,7 +233,7 @@ class _KnownPublishers:
         self._latest_by_identity: dict[Identity, KnownPublisher] = {}
 
     def latest(self, identity: Identity) -> KnownPublisher | None:
-        """Return the incarnation with this identity that was added last."""
+        """Return the incarnation with this identity that connected last."""
         return self._latest_by_identity.get(identity)
 
     def add(self, known: KnownPublisher, streams: Iterable[Stream]) -> None:
@@ -251,6 +254,7 @@ class _KnownPublishers:
     def note_connect(self, publisher: PublisherId) -> None:
         """Make a known incarnation the one that connected last."""
         self.by_id.move_to_end(publisher)
+        self._latest_by_identity[publisher.identity] = self.by_id[publisher]
 
     def remove_node(self, node: int) -> None:
         """Remove all incarnations with this node number."""
@@ -326,6 +330,7 @@ class Registry:
         marks = self._replace_stream(publisher, previous)
         known = self._find_or_add_publisher(publisher, acked_through)
         self._known.note_connect(publisher)
+        known.is_interrupted = False
         # Findings about the node's clock end with its connection, so the skew has to be marked again.
         known.skew_ms = None
 
@@ -364,7 +369,7 @@ class Registry:
         """Fence the last incarnation with this number and name, end ``previous``, and return the marks for its end."""
         for identity in publisher.rival_identities:
             latest = self._known.latest(identity)
-            if latest and publisher.fences(latest.publisher):
+            if latest and publisher.fences(latest.publisher) and not latest.is_interrupted:
                 latest.fenced = True
         if previous is None:
             return []
@@ -390,7 +395,9 @@ class Registry:
         # A timeout of either side may have ended a silent stream, so its end shows nothing new.
         if stream.silent and not stream.has_node_ended:
             return []
-        return [self._mark(stream.known, end=end)]
+        mark = self._mark(stream.known, end=end)
+        stream.known.is_interrupted = mark.interrupts_process
+        return [mark]
 
     def _is_current(self, stream: Stream) -> bool:
         """Return whether a stream still owns its node number: it was not replaced, and its node was not removed."""

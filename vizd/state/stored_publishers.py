@@ -25,6 +25,7 @@ class StoredPublisher(msgspec.Struct, array_like=True):
     :ivar given_up: the number of events that the process dropped before they had a seq.
     :ivar connected: its stream is open.
     :ivar fenced: a newer process of the same node has replaced it.
+    :ivar is_interrupted: a daemon has ended its last stream. It may still run, so the next process does not fence it.
     """
 
     stored_through: int
@@ -32,6 +33,7 @@ class StoredPublisher(msgspec.Struct, array_like=True):
     given_up: int = 0
     connected: bool = True
     fenced: bool = False
+    is_interrupted: bool = False
 
 
 class _Known(msgspec.Struct, array_like=True, tag="known"):
@@ -111,6 +113,7 @@ class StoredPublishers:
             stored.given_up = mark.given_up
         # ``connected`` is ``None`` in the mark of a message, which also shows that the stream is open.
         stored.connected = mark.connected is not False
+        stored.is_interrupted = mark.interrupts_process
 
     def _add_publisher(self, mark: PublisherMark) -> StoredPublisher:
         """Add the incarnation of which this is the first mark."""
@@ -141,7 +144,7 @@ class StoredPublishers:
         """Make this the newest process with its node number and name, and fence the previous one."""
         for identity in publisher.rival_identities:
             previous = self._newest_processes.get(identity)
-            if previous is not None and publisher.fences(previous):
+            if previous is not None and publisher.fences(previous) and not self._known[previous].is_interrupted:
                 self._known[previous].fenced = True
         self._newest_processes[publisher.identity] = publisher
         stored.fenced = False
