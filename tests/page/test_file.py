@@ -1,22 +1,28 @@
 """The page of an incident file that ``vizctl open`` serves."""
 
+import itertools
 import json
 import random
 import signal
+import time
+import urllib.request
 from pathlib import Path
 from typing import Any
 
 from selenium.webdriver import Keys
 
-from tests.support.events.decoded import fsyncs, window_event
+from tests.support.events.decoded import event_json, fsyncs, window_event
+from tests.support.events.protobuf import event_of
 from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.folds.served_cluster import ServedCluster
-from tests.support.page.case import STOPPED_SERVER, PageTestCase
+from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive
 from tests.support.page.event_table import EventTable
 from tests.support.page.times import is_inverted
+from tests.support.processes.daemon import Publisher
 from tests.support.processes.vizctl import RunningCommand
 from tests.support.web.served_log import serve_log, without_folds
 from vizd.diagnosis.verdicts.status_history import StatusHistory
+from vizd.events.simulations import simulated_incarnation
 
 
 class FileTests(PageTestCase):
@@ -59,6 +65,34 @@ class FileTests(PageTestCase):
         page.wait_for("the end is shown", lambda: page.text("#clock") == "05:47:20")
         page.press("?")
         self.assertNotRegex(page.wait_for("the keys are shown", lambda: page.text("#help")), "(?i)notif|present")
+
+    def test_the_file_of_an_ended_incident_starts_in_it_and_says_that_it_is_simulated(self) -> None:
+        daemon = self.start_daemon("--incident-end-s=1")
+        processes = itertools.count(1)
+
+        def start_node(number: int) -> Publisher:
+            incarnation = simulated_incarnation(next(processes), is_forced=False)
+            node = Publisher(daemon.grpc_port, number, f"node-{number}", incarnation)
+            self.addCleanup(node.close)
+            node.send([event_of(alive(number) | {"ts": time.time_ns() // 1_000_000})])
+            node.wait_stored()
+            return node
+
+        def incidents() -> list[dict[str, Any]]:
+            return daemon.get("/api/incidents")[1]["incidents"]
+
+        first, second, _ = (start_node(number) for number in (1, 2, 3))
+        second.close()
+        first.send([event_of(event_json("Swim.Confirm", node=2) | {"ts": time.time_ns() // 1_000_000})])
+        daemon.wait_until(lambda: any(time.time() * 1_000 - each["from_ms"] > 4_000 for each in incidents()))
+        start_node(2)
+        first.send([event_of(alive(2) | {"ts": time.time_ns() // 1_000_000})])
+        daemon.wait_until(lambda: not incidents()[0]["open"])
+        url = f"http://127.0.0.1:{daemon.http_port}/api/incidents/{incidents()[0]['id']}/file"
+        with urllib.request.urlopen(url) as response:
+            page = self.open_file(response.read())
+        page.wait_for("the death is shown", lambda: "Node 2 died" in page.part("headline"))
+        self.assertEqual((page.mode, page.text("#origin")), ("past", "Simulated cluster"))
 
     def test_a_link_to_a_time_after_its_end_shows_its_end(self) -> None:
         page = self.open_file(self.content, f"&at={START_MS + 3_600_000}")

@@ -90,6 +90,59 @@ class EndedIncidentTests(ThreeNodesCase):
         page.run("document.querySelector('#second button').click()")
         self.assertEqual(page.wait_for("one is opened", lambda: query(page).get("incident")), [first])
 
+    def test_the_report_and_the_file_of_an_earlier_time_are_those_of_the_incident_that_it_names(self) -> None:
+        first = self.kill(3)
+        self.revive(3)
+        between_ms = time.time_ns() // 1_000_000
+        self.kill(2)
+        page = self.open(f"/?at={between_ms}")
+        page.wait_for("it names the first one", lambda: "node 3 died" in page.text("#second button"))
+        page.run("HTMLAnchorElement.prototype.click = () => {}")  # The browser need not save the file.
+        page.press("r", "s")
+        page.wait_for("both are requested", lambda: page.count_requests("api/incidents/") == 2)
+        self.assertEqual(page.count_requests(f"api/incidents/{first}/"), 2)
+
+    def test_the_error_of_a_link_goes_when_an_incident_is_shown(self) -> None:
+        self.forgiven += r"|\b404\b"
+        page = self.open("/?incident=node-dead.node-3.1765000000000")
+        page.wait_for("it has the error", lambda: "be shown" in page.text("#archive-note"))
+        self.kill(2)
+        page.shown(".step")
+        self.assertEqual(page.text("#archive-note"), "")
+
+
+class OldDataTests(ThreeNodesCase):
+    def test_no_view_speaks_of_the_present_while_the_daemon_is_dead(self) -> None:
+        self.tell(self.nodes[1], elected(1, 1))
+        page = self.open("/?shard=1&view=table")
+        page.wait_for("the shard is shown", lambda: "Led by" in page.part("shard") and "events/s" in page.text("#rate"))
+        self.daemon.kill()
+        page.wait_for("it is stale", lambda: page.mode == "stale")
+        self.assertRegex(page.text("[data-part=shard] .panel-heading p"), r"^At [\d:]+: ")
+        self.assertEqual(page.text("#rate"), "")
+        self.assertNotIn("live", page.find("#timeline-plot")[0].get_attribute("aria-valuetext"))
+        page.press(Keys.ESCAPE)
+        self.assertRegex(page.shown("[data-shard='1']").get_attribute("aria-label"), r"^At [\d:]+: ")
+        self.assertRegex(page.text("#shards-note"), r"^as of [\d:]+$")
+        self.assertNotIn("/s", page.run("return document.querySelector('#story').innerText"))
+        page.press("e")
+        page.wait_for("the table says so", lambda: "No new events have arrived since" in page.text(".event-status"))
+
+    def test_an_earlier_time_says_why_it_is_grey_and_claims_nothing_beyond_the_log(self) -> None:
+        oldest_ms = self.daemon.get("/api/stats")[1]["oldest_event_ms"]
+        page = self.open(f"/?at={oldest_ms - 60_000}")
+        page.wait_for(
+            "it is loaded", lambda: "Nothing is stored" in page.part("headline") and page.count_requests("at=")
+        )
+        page.wait_for("the story is loaded", lambda: "Loading" not in page.part("calm"))
+        self.assertNotIn("None", page.part("calm"))
+        page.press(Keys.END)
+        page.wait_for("it is live", lambda: "None since" in page.part("calm"))
+        page.press(" ")
+        page.wait_for("the claim ends at the shown time", lambda: "None from" in page.part("calm"))
+        self.daemon.kill()
+        page.wait_for("it says why", lambda: "ow: this page gets no data" in page.part("second"))
+
 
 class TimeWithoutDataTests(ThreeNodesCase):
     def test_a_link_to_the_future_shows_the_present(self) -> None:
@@ -141,6 +194,19 @@ class NewLogTests(ThreeNodesCase):
         proxy.release(self.daemon.http_port)
         page.wait_for("it is empty", lambda: page.mode == "empty")
         self.assertEqual(page.find("#blocks button"), [])
+
+    def test_the_label_of_a_simulation_ends_with_its_log(self) -> None:
+        self.daemon = self.start_daemon()
+        cluster = self.start_cluster("--nodes=3", "--shards=3", "--rate=10")
+        proxy = Proxy(self.daemon.http_port)
+        self.addCleanup(proxy.close)
+        page = self.open(port=proxy.port)
+        page.wait_for("it has the label", lambda: page.text("#origin") == "Simulated cluster")
+        self.restart_with_an_empty_log(proxy)
+        cluster.stop()
+        proxy.release(self.daemon.http_port)
+        page.wait_for("it is empty", lambda: page.mode == "empty")
+        self.assertEqual(page.text("#origin"), "")
 
     def test_a_page_that_polls_forgets_the_old_nodes_and_shows_the_new_ones(self) -> None:
         page, proxy = self.open_with_incident(refused="/ws/events")

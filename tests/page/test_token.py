@@ -102,6 +102,7 @@ class TokenTests(PageTestCase):
         page.wait_for("it asks", lambda: page.mode == "refused")
         self.assertTrue(page.find("html[data-stale]"))
         self.assertEqual(page.text("#rows .row:last-child .status"), "was up")
+        self.assertEqual(page.text("#announce"), "This daemon asks for a token.")
 
         nodes[1].close(0)
         self.tell(nodes[0], event_json("Swim.Confirm", node=2))

@@ -15,6 +15,7 @@ from vizd.daemon.rebuilt_log import compress_keyframe, rebuild_log
 from vizd.diagnosis.engines.fold import STORAGE_PART, Storage
 from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.window import Position
+from vizd.events.simulations import is_simulated
 from vizd.folds import Folds, Settings
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.incident_file.log import FileLog
@@ -97,8 +98,15 @@ def _trim_to_log(folds: Folds, log: FileLog) -> None:
     folds.trim(log.oldest_start_ms or 0)
 
 
-def _file_info(log: FileLog, content: FileContent, *, exact: bool) -> FileInfo:
-    return FileInfo(from_ms=log.oldest_start_ms or 0, to_ms=log.latest_ms, exact=exact, damage=content.reader.damage)
+def _file_info(log: FileLog, folds: Folds, content: FileContent, *, exact: bool) -> FileInfo:
+    nodes = folds.projection.view().nodes
+    return FileInfo(
+        from_ms=log.oldest_start_ms or 0,
+        to_ms=log.latest_ms,
+        exact=exact,
+        damage=content.reader.damage,
+        simulated_nodes=sorted(number for number, node in nodes.items() if is_simulated(node.incarnation)),
+    )
 
 
 def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
@@ -111,7 +119,7 @@ def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
     log = yield from rebuild_log(content, folds)
     folds.incidents.flush()
     _trim_to_log(folds, log)
-    return LoadedFile(log, folds, _file_info(log, content, exact=False), stored_folds=None)
+    return LoadedFile(log, folds, _file_info(log, folds, content, exact=False), stored_folds=None)
 
 
 def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
@@ -149,7 +157,7 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     _trim_to_log(folds, log)
     if position.seq == log.head.seq:
         folds.incidents.flush()
-    return LoadedFile(log, folds, _file_info(log, content, exact=header.exact), stored_folds)
+    return LoadedFile(log, folds, _file_info(log, folds, content, exact=header.exact), stored_folds)
 
 
 def _find_stored_folds(content: FileContent) -> StoredFolds:

@@ -49,6 +49,7 @@ class FileInfo(msgspec.Struct, frozen=True, kw_only=True):
     to_ms: Annotated[Ms, "the end of the last window"]
     exact: Annotated[bool, "false: the file has no verdicts of its daemon, so they are inferred from its events"]
     damage: Annotated[list[str], "what is damaged or missing in the file"]
+    simulated_nodes: Annotated[list[int], IF_SET, "the nodes that are simulated at its end; missing without any"] = []
 
     def fields(self) -> dict[str, Any]:
         """Return the fields that clients receive."""

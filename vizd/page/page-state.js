@@ -140,6 +140,9 @@ export class PageState {
   /** What the page says about nodes that are not real; empty if all are. */
   get originText() {
     if (this.endedRecording) return ORIGINS[NODE_VERSIONS.replay];
+    const simulated = this.time.file?.simulated_nodes?.length;
+    if (simulated)
+      return simulated < this.nodeLabels.nodes.length ? "Partly simulated" : ORIGINS[NODE_VERSIONS.simulator];
     const version = this.nodeVersions.find((each) => Object.hasOwn(ORIGINS, each));
     if (!version) return "";
     return this.nodeVersions.every((each) => each === version) ? ORIGINS[version] : `Partly ${version}`;
@@ -148,6 +151,16 @@ export class PageState {
   /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
   get isStale() {
     return this.isSummaryStale || this.freshness.lacksStatuses;
+  }
+
+  /** Whether the page shows the newest data that it has, and that is old. No view may then describe it as the present. */
+  get isOld() {
+    return this.isStale && this.time.isLive;
+  }
+
+  /** What a part puts before a statement about the cluster: `At 12:07:11: ` while the data is old, else nothing. */
+  get asOf() {
+    return this.isOld ? `At ${formatClock(this.knownUntil())}: ` : "";
   }
 
   /** As `isStale`, for what the summary says. The stream can keep that current while the requests fail. */
@@ -246,6 +259,14 @@ export class PageState {
     const { pastAnswer, time } = this;
     const isNear = pastAnswer && Math.abs(pastAnswer.at - time.instant) < PAST_HOLDS_MS;
     return isNear && !this.#awaitsStep ? pastAnswer : undefined;
+  }
+
+  /** How far playback can go on before it needs the next answer. On a slow link it waits, and keeps its picture. */
+  get playableMs() {
+    const { pastAnswer, time } = this;
+    // The daemon has no answer about such a time.
+    if (this.isBeforeBuffer) return Infinity;
+    return this.#answerForShownTime ? Math.max(0, pastAnswer.at + PAST_HOLDS_MS - 1 - time.instant) : 0;
   }
 
   /** The daemon's summary at the shown time; undefined: it has not arrived yet, or its time is not known. */

@@ -12,6 +12,8 @@ export class PageUrl {
   #addressBar = new AddressBar();
   /** The id of the incident in the URL, until it has been shown. */
   #linkedIncident;
+  /** The time that stands for the step in the URL. */
+  #linkedStepAt;
   /** Whether the user has returned to the restored URL from another view of this page, or from the archive. */
   #isRevisited = false;
 
@@ -51,7 +53,7 @@ export class PageUrl {
     const { page } = this;
     return writeUrl({
       ...page.selection,
-      at: this.#linkedTime(),
+      ...this.#linkedTimes(),
       seconds: page.time.seconds,
       measure: page.measure,
       shardView: page.shardView,
@@ -62,18 +64,23 @@ export class PageUrl {
     });
   }
 
-  /** The shown time; at a step, the step's own time, from which `showLinkedIncident` finds it again. */
-  #linkedTime() {
-    const { step, incident, selection, time } = this.page;
-    if (!step || selection.hasEvents) return time.instant;
-    return linkTimes(incident.steps)[incident.steps.indexOf(step)];
+  /**
+   * The shown time, and that of the step which the page is at. The daemon can still change a step, so the link must not
+   * depend on it. Only while the time is being searched, the link has the step's, and searches too.
+   */
+  #linkedTimes() {
+    const { step, incident, selection, time, visit } = this.page;
+    if (this.awaitsIncident) return { at: time.instant, stepAt: this.#linkedStepAt };
+    if (!step || selection.hasEvents) return { at: time.instant };
+    const stepAt = linkTimes(incident.steps)[incident.steps.indexOf(step)];
+    return visit?.isSearching ? { at: stepAt } : { at: time.instant, stepAt };
   }
 
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
   restore({ isRevisited = this.#addressBar.isLeftForArchive } = {}) {
     const { page } = this;
     const view = readUrl(location.search);
-    const { at, seconds, measure, shardView, text, hasGauges, eventId, isUtc, isWall, ...selection } = view;
+    const { at, stepAt, seconds, measure, shardView, text, hasGauges, eventId, isUtc, isWall, ...selection } = view;
     page.isWall = isWall ?? false;
     page.measure = measure;
     page.shardView = shardView;
@@ -83,6 +90,7 @@ export class PageUrl {
     zone.isUtc = isUtc ?? false;
     page.selection = isWall ? {} : selection;
     this.#linkedIncident = page.selection.incident;
+    this.#linkedStepAt = stepAt;
     this.#isRevisited = isRevisited;
     page.events.restore({ text, hasGauges, eventId: isWall ? undefined : eventId });
     // The URL of a wall must not name a time or a selection that it does not show.
@@ -111,10 +119,20 @@ export class PageUrl {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
       page.time.showStart(this.#shownStart(linked));
       page.fetchShownTime();
-      if (page.step && !page.selection.hasEvents) page.goToStep(page.step);
+      this.#showLinkedStep(linked);
     } else if (!this.#hasLostItsStart(linked) && !lasts(linked) && !page.selection.hasEvents) {
       page.openIncident(linked);
     }
+  }
+
+  #showLinkedStep({ steps }) {
+    const { page } = this;
+    if (this.#linkedStepAt === undefined) {
+      if (page.step && !page.selection.hasEvents) page.goToStep(page.step);
+      return;
+    }
+    const step = steps[linkTimes(steps).indexOf(this.#linkedStepAt)];
+    if (step) page.visit = { step, knownAt: page.time.instant, isSearching: false };
   }
 
   /** Replace this page by that of the archive, if the archive has what the link asks for. */

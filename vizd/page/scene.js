@@ -7,6 +7,7 @@ import { OnCall } from "./actions/on-call.js";
 import { modelAt, nodesAt } from "./data/model.js";
 import { EventTable } from "./events/table.js";
 import { Account } from "./frame/account.js";
+import { expireNote } from "./frame/archive.js";
 import { Controls } from "./frame/controls.js";
 import { Desktop } from "./frame/desktop.js";
 import { Empty } from "./frame/empty.js";
@@ -186,6 +187,7 @@ export class Scene {
       this.nodes.draw(model);
       this.shards.draw(model);
     }
+    expireNote(page);
     this.share.draw();
     this.onCall.draw();
     this.account.draw();

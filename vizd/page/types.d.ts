@@ -128,7 +128,7 @@ type Silence = {
   /** The page adds this: whether it had not begun at the time of the answer. */
   isPlanned?: boolean;
 };
-type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[] };
+type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[]; simulated_nodes?: number[] };
 type Stats = {
   total_events_received: number;
   oldest_event_ms: number | null;

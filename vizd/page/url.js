@@ -15,6 +15,7 @@ export function readUrl(search) {
   const filterTexts = [query.get("types"), query.get("filter")].filter(Boolean);
   return {
     at: readTime(query.get("at")),
+    stepAt: readNumber(query.get("step")),
     seconds: WINDOWS_S.find((seconds) => windowText(seconds) === query.get("window")),
     measure: Object.keys(MEASURES).find((field) => field === query.get("measure")),
     shardView: Object.keys(SHARD_VIEWS).find((name) => name === query.get("view")),
@@ -71,6 +72,7 @@ export function writeUrl(view) {
     if (value !== undefined) query.set(name, String(value));
   };
   if (at !== undefined) set("at", Math.round(at));
+  set("step", view.stepAt);
   if (seconds !== USUAL_WINDOW_S) set("window", windowText(seconds));
   set("measure", measure);
   set("view", view.shardView);

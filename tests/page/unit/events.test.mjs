@@ -22,6 +22,12 @@ const NODES = [
 ];
 const query = (text, hasGauges = true) => queryOf(parseTerms(text, NODES), hasGauges);
 
+test("the number of spaces does not matter", () => {
+  for (const text of ["shard 2", "node 3 and 4", "-shards 2 to 4", "Write stalls"]) {
+    assert.deepEqual(query(` ${text.replaceAll(" ", " \u00a0")} `), query(text));
+  }
+});
+
 test("a filter has nodes by name, label or number, shards, and exclusions", () => {
   assert.equal(query(" n3, Node 4 <b> 9").nodes, "3,17,4294967295,9");
   assert.equal(query("_b_ -node 3 -0").nodes, "4294967295,not:3,not:0");

@@ -104,3 +104,13 @@ test("the low rate of a watched node is the mean of its reports, but its failure
   const { writes, writesFailed } = firstNode(page, true);
   assert.deepEqual([writes, writesFailed, stored(page).writes], [0.25, 0, 0.25]);
 });
+
+test("a rate in long steps stays until the next answer is overdue", () => {
+  // The newest step has no rate until it is over.
+  const answer = answerOf([{ engine_writes: [50, 50, _] }], { stepMs: 10_000 });
+  const page = pageOf(answer);
+  const requestedAt = BASE + 29_900;
+  page.store.series.take(answer, requestedAt);
+  const rateAfter = (ms) => firstNode({ ...page, at: requestedAt + ms }).engineWrites;
+  assert.deepEqual([0, 5_500, 11_000].map(rateAfter), [50, 50, NaN]);
+});

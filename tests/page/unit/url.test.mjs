@@ -6,6 +6,7 @@ import { readUrl, writeUrl } from "../../../vizd/page/url.js";
 test("a URL restores the same page", () => {
   const state = {
     at: 1_765_000_000_000,
+    stepAt: 1_764_999_993_000,
     seconds: 900,
     incident: "node-dead.node-2.77",
     node: 4_294_967_295,

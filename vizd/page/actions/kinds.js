@@ -92,7 +92,7 @@ export function endSilence({ id }, description) {
     title: "End the silence",
     verb: "End",
     fields: [element("p", description)],
-    effect: () => "Open incidents that only this silence holds back will page.",
+    effect: () => "The notifications of open incidents that only this silence holds back are then sent.",
     request: () => ["DELETE", `api/silences/${id}`],
     result: () => "The silence has ended.",
   };

@@ -44,6 +44,14 @@ export function worstOf(incidents, title) {
   return lasting.find((incident) => incident.title === title) ?? lasting[0];
 }
 
+/** The incident that a file is about: of those that began in it, the most severe, and then the longest. */
+export function mainIncidentOf(incidents, /** @type {FileInfo} */ file) {
+  const lengthOf = (incident) => (endOf(incident) ?? file.to_ms) - incident.from_ms;
+  const longestFirst = sortedBy(incidents, (incident) => -lengthOf(incident));
+  const worstFirst = sortedBy(longestFirst, ({ severity }) => SEVERITIES.indexOf(severity));
+  return worstFirst.find((incident) => incident.from_ms >= file.from_ms);
+}
+
 /** Whether a summary says that the cluster is healthy: all nodes are up, and all open shards take writes. */
 export function isFine({ severity, nodes, shards }) {
   if (severity || !nodes.up || nodes.up !== nodes.total) return false;

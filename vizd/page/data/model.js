@@ -127,14 +127,15 @@ function nodeAt(/** @type {Sources} */ sources, label, at, status) {
   const { id } = label;
   const { series, fsyncLimitMs, writePressure } = store;
   const look = lookOf(status?.value);
-  const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
+  const heldAt = series.heldAt(at);
+  const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, heldAt, backMs) : NaN);
   const pressure = last("pressure", PRESSURE_HOLDS_MS);
   const reportHoldsMs = REPORT_HOLDS_MS + series.stepMs;
-  const reported = (field) => (look.sendsData ? reportedRate(series, id, field, at) : NaN);
+  const reported = (field) => (look.sendsData ? reportedRate(series, id, field, heldAt) : NaN);
   // A watcher has no counters of the engines, so a step without them is not idle.
   const isCounting = look.sendsData && !label.isWatched;
-  const counted = (field) => (isCounting ? countedRate(sources, id, field, at, reportHoldsMs) : NaN);
-  const p99 = look.sendsData ? series.lastP99(id, at) : NaN;
+  const counted = (field) => (isCounting ? countedRate(sources, id, field, heldAt, reportHoldsMs) : NaN);
+  const p99 = look.sendsData ? series.lastP99(id, heldAt) : NaN;
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limits.get(id);
   return {

@@ -46,6 +46,8 @@ export const TYPES = Object.values(EVENT_TYPES).map((type) => type.countName);
 const CURRENT_MS = 15_000;
 /** A step is young if an answer has less than this of it: it may then lack the fsyncs of a whole second. */
 const YOUNG_MS = 1_500;
+/** The page asks twice in a step, and at least every 2 s. The next answer is overdue after half a step and this time. */
+const OVERDUE_MS = 5_000;
 
 export class Series {
   /** Increases with each change. */
@@ -150,6 +152,12 @@ export class Series {
   /** The newest stored step that is not after `at`. */
   newest(at) {
     return Math.min(this.end - 1, Math.floor(at / this.stepMs));
+  }
+
+  /** The time from which the age of a value counts: `at`, but that of the last answer until the next one is overdue. */
+  heldAt(at) {
+    const isOverdue = at - this.#requestedAt > this.stepMs / 2 + OVERDUE_MS;
+    return isOverdue ? at : Math.min(at, this.#requestedAt);
   }
 
   /** The `first` step of the measured one that contains `step`, and the steps just `before` and `after` that. */

@@ -49,7 +49,7 @@ const NUMBER_FIRST = new RegExp(String.raw`^\s*(?:${FROM_TO}|\d+)${WORD_END}`);
  */
 export function parseTerms(text, nodes) {
   const terms = [];
-  for (const part of text.split(SEPARATOR)) {
+  for (const part of text.replace(/\s+/g, " ").split(SEPARATOR)) {
     const before = terms.at(-1);
     const prefix = NUMBER_FIRST.test(part) ? listPrefix(before) : "";
     terms.push(...termsOfPart(prefix + part.trimStart(), nodes));

@@ -1,5 +1,5 @@
 /** The lines around the rows of the table: its status, and what lies beyond the oldest and the newest row. Pure. */
-import { formatMillis } from "../text/clocks.js";
+import { formatClock, formatMillis } from "../text/clocks.js";
 import { MAX_IN_RANGE, hidesGauges } from "./filter.js";
 
 export const LOADING = "Loading.";
@@ -19,6 +19,7 @@ export function statusOf(/** @type {TableState} */ { page, source, place, terms,
   const wide = terms.find((term) => term.isTooWide);
   if (wide) return [`“${wide.word}” is too wide. A range can have at most ${MAX_IN_RANGE} numbers.`, true];
   if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
+  if (page.isOld) return [`No new events have arrived since ${formatClock(page.knownUntil())}.`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
   if (source?.isIncomplete) return ["The live stream has left out some events. Scroll or pause to see all.", true];
   // Held rows stay as they are, so nothing is loaded for their new place.

@@ -51,7 +51,7 @@ async function findAddress(id, { isPartlyInLog, needsSavedEnd = false }) {
     return await addressOf(incident, parts);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (!isPartlyInLog) say(`This incident can’t be shown: ${error.message}`);
+    if (!isPartlyInLog) sayOfRequest(`The requested incident can’t be shown: ${error.message}`);
     return undefined;
   }
 }
@@ -63,7 +63,7 @@ async function findAddress(id, { isPartlyInLog, needsSavedEnd = false }) {
 async function addressOf(incident, parts) {
   if (incident.part_of) return `?incident=${incident.part_of}`;
   if (!parts.length) {
-    if (incident.archived) say(`${incident.title} ${incident.rest} The archive has none of its events.`);
+    if (incident.archived) sayOfRequest(`${incident.title} ${incident.rest} The archive has none of its events.`);
     return undefined;
   }
   const address = addressOfPart(incident, parts);
@@ -122,6 +122,27 @@ function missingEvents(parts) {
   const format = to - from >= DAY_MS ? formatDateAndClock : formatClock;
   const instant = (ms) => element("span.instant", format(ms));
   return ["Events from ", instant(from), " to ", instant(to), " were not kept. "];
+}
+
+/** A note about a requested incident could be taken for one about the shown incident. It then stays only this long. */
+const BESIDE_INCIDENT_MS = 10_000;
+/** While such a note is shown: since when, and the view in which it was first drawn. */
+let requestNote;
+
+function sayOfRequest(text) {
+  say(text);
+  requestNote = { shownAt: performance.now() };
+}
+
+/** Before each frame: remove the note about a requested incident if the page has moved on. */
+export function expireNote(/** @type {Page} */ { incident, selection, time }) {
+  if (!requestNote) return;
+  const view = JSON.stringify([incident?.id, selection, time.instant]);
+  requestNote.view ??= view;
+  const isOverdue = incident && performance.now() - requestNote.shownAt > BESIDE_INCIDENT_MS;
+  if (view === requestNote.view && !isOverdue) return;
+  requestNote = undefined;
+  say();
 }
 
 /** Show texts and links above the story. */

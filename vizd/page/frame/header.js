@@ -55,9 +55,10 @@ export class Header {
 
   /** What the headline is about, without its durations and counts. A screen reader is told each change of it. */
   #subject(first) {
-    const { isDisconnected, isRefused, summary, time } = this.page;
-    if (isDisconnected && time.isLive && !isRefused) return "disconnected";
-    return summary ? `${summary.short}/${stopsWrites(summary)}` : first;
+    const { isDisconnected, isRefused, isPast, summary, time } = this.page;
+    if (isRefused || (isDisconnected && time.file)) return first;
+    if (isDisconnected && time.isLive) return "disconnected";
+    return summary ? `${summary.short}/${stopsWrites(summary)}/${isPast}` : first;
   }
 
   #drawClock() {
@@ -65,12 +66,13 @@ export class Header {
     const { time, isStale } = page;
     const isConnecting = time.isLive && !isStale && !page.summary;
     const hasTime = time.isKnown && !page.isRefused && !isConnecting;
-    const at = isStale && time.isLive ? page.knownUntil() : time.at;
+    const at = page.isOld ? page.knownUntil() : time.at;
     const word = hasTime ? clockWord(page, at) : "";
     const clock = hasTime ? formatClock(at) : "";
     setHidden(byId("live-dot"), !hasTime || !time.isLive || Boolean(time.file));
     setText(byId("live-word"), word);
     setText(byId("clock"), clock);
+    setText(byId("past-mark"), page.isPast ? `The past: ${clock}` : "");
     setAttribute(byId("clock"), "datetime", new Date(time.at).toISOString());
     const otherZone = zone.isUtc ? "the browser's time zone" : "UTC";
     setHidden(byId("zone"), !hasTime);

@@ -28,6 +28,17 @@ const INFERRED = "this file has no verdicts: these are inferred from its events"
 
 /** @returns {Headline} */
 export function headlineOf(/** @type {Page} */ page) {
+  const headline = headlineOfShownTime(page);
+  // The headline of an earlier time does not say why the page is grey.
+  if (!page.time.isLive && page.isSummaryStale) {
+    const reason = page.isDisconnected ? "this page gets no data" : "the daemon stores no new events";
+    headline.second.unshift(["amber", `now: ${reason}`]);
+  }
+  return headline;
+}
+
+/** @returns {Headline} */
+function headlineOfShownTime(/** @type {Page} */ page) {
   const { time, summary } = page;
   if (page.isRefused) return withoutData("This daemon asks for a token.");
   if (page.isBeforeBuffer) return withoutData(`Nothing is stored before ${formatClock(page.oldestAt)}.`);

@@ -44,10 +44,12 @@ export function drawBlocks(context, /** @type {Page} */ page, /** @type {Timelin
     const button = element("button", [element("span")]);
     return onClick(button, (event) => page.openIncident(clickedIncident(currentTarget(), event)));
   };
+  const plotLeft = innerWidth - page.sizes.total + left;
   const targets = targetsOf(blocks, width).map((target) => ({ ...target, selected, stripTop }));
   showEach(byId("blocks"), targets, createButton, (button, target) => {
     setText(button.firstChild, targetText(target));
-    setAttribute(button, "data-right", target.x > width / 2);
+    // Its text is less than half as wide as the window, and opens towards the middle.
+    setAttribute(button, "data-right", plotLeft + target.x > innerWidth / 2);
     setStyles(button, { left: left + target.x, width: target.end - target.x, top, height });
   });
 }

@@ -7,7 +7,7 @@ import { clamp } from "../data/lists.js";
 import { formatClock } from "../text/clocks.js";
 import { formatCount } from "../text/numbers.js";
 import { byId, setHidden, setLabels, setSlider, setStyles, setText } from "../ui/dom.js";
-import { NO_DATA_HATCH, faintly, fill, frame, hatch, prepare, scaleOf, ticks } from "../ui/draw.js";
+import { NO_DATA_HATCH, faintly, fill, frame, hatch, prepare, scaleOf, tickCountIn, ticks } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { drawBlocks } from "./incident-blocks.js";
 
@@ -133,7 +133,7 @@ export class Timeline {
   #drawAxis({ left, width, from, to, scale }) {
     const { page } = this;
     const endLabelWidth = page.time.file ? CLOCK_LABEL_PX : NOW_LABEL_PX;
-    const tickCount = page.isPhone ? 2 : 6;
+    const tickCount = page.isPhone ? 2 : tickCountIn(width);
     const hasRoom = ({ at }) => scale(at) > AXIS_START_PX && scale(at) < width - endLabelWidth;
     const shown = ticks(from, to, tickCount).filter(hasRoom);
     const labels = shown.map(({ at, text }) => ({ x: left + scale(at), text }));
@@ -141,21 +141,21 @@ export class Timeline {
   }
 
   #drawRateText({ left, width }) {
-    const { sizes, isEmpty, time } = this.page;
+    const { sizes, isEmpty, isOld, time } = this.page;
     const rate = eventRate(this.page, time.at);
     // The 0 of an empty daemon must not stay until its first whole step.
     if (isEmpty || !Number.isNaN(rate)) this.#lastRate = rate;
     const shown = isEmpty ? 0 : this.#lastRate;
     const hasRoom = sizes.total > sizes.x + width;
-    const text = hasRoom && !Number.isNaN(shown) ? `${formatCount(Math.round(shown))} events/s` : "";
+    const text = hasRoom && !isOld && !Number.isNaN(shown) ? `${formatCount(Math.round(shown))} events/s` : "";
     setText(byId("rate"), text);
     setStyles(byId("rate"), { left: left + width + RATE_GAP });
   }
 
   #describeSlider({ from, to }) {
-    const { time } = this.page;
+    const { time, isOld } = this.page;
     const seconds = (at) => Math.round((at - from) / 1_000);
-    const prefix = time.isLive && !time.file ? "live, " : "";
+    const prefix = time.isLive && !time.file && !isOld ? "live, " : "";
     setSlider(this.root, seconds(time.at), seconds(to), prefix + formatClock(time.at));
   }
 

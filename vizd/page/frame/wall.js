@@ -43,6 +43,7 @@ const WIDE_SPACE = "\u2003";
 
 export class Wall {
   #headlineSize = new Memo();
+  #notesSize = new Memo();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -54,7 +55,9 @@ export class Wall {
     this.shardsNote = element("span");
     add(wall, "p.label", [element("b.text", "Shards"), this.shardsNote]);
     this.bars = add(wall, "ul.bars");
-    this.footer = add(wall, "footer", [element("span"), element("span.text")]);
+    this.notes = element("span");
+    this.clock = element("p.text");
+    add(wall, "footer", [element("p", [this.notes]), this.clock]);
   }
 
   draw(/** @type {Model} */ model) {
@@ -69,18 +72,11 @@ export class Wall {
     this.#fitHeadline(headline);
   }
 
-  /** Give the headline the largest type with which nothing of it is cut. */
   #fitHeadline({ at, first, rest, affectsUsers }) {
     const { headline, sentences } = this;
     const box = headline.getBoundingClientRect();
-    this.#headlineSize.get([at, first, rest, affectsUsers, this.page.isPast, box.width, box.height], () => {
-      for (let percent = 100; percent >= LEAST_SCALE_PERCENT; percent -= SCALE_STEP_PERCENT) {
-        headline.style.setProperty("--scale", percent / 100);
-        const text = sentences.getBoundingClientRect();
-        // A single word can be too wide.
-        if (text.height <= box.height + ROUNDING_PX && text.right <= box.right + ROUNDING_PX) break;
-      }
-    });
+    const inputs = [at, first, rest, affectsUsers, this.page.isPast, box.width, box.height];
+    this.#headlineSize.get(inputs, () => fitText(sentences, headline));
   }
 
   #drawHeadline({ symbol, at, first, rest, affectsUsers }) {
@@ -113,6 +109,7 @@ export class Wall {
       const hasProblem = look.severity || look.colour;
       setPieces(status, hasProblem && ["glyph", look.glyph], look.word);
       setAttributes(tile, { "data-colour": look.colour ?? "", "data-down": Boolean(look.colour) && !look.sendsData });
+      status.style.setProperty("--letters", look.word.length);
     });
     return shown.map((node, index) => ({ cell: this.tiles.children[index].firstChild, node }));
   }
@@ -149,7 +146,21 @@ export class Wall {
     const responses = [...acknowledgementTexts(this.page), ...silenceTexts(this.page)].map((text) => `${text}.`);
     // In an old summary, "5 s ago" is no longer true, and a silence may have ended.
     const notes = isDisconnected ? "" : [...responses, outage, summary?.also].filter(Boolean).join(" ");
-    setTexts(this.footer, notes, clusterAndTime(this.page));
+    setText(this.notes, notes);
+    setText(this.clock, clusterAndTime(this.page));
+    const box = this.notes.parentNode;
+    this.#notesSize.get([notes, box.clientWidth, box.clientHeight], () => fitText(this.notes, box));
+  }
+}
+
+/** Set the `--scale` of `box` to the largest type with which nothing of its `content` is cut. */
+function fitText(content, box) {
+  const { height, right } = box.getBoundingClientRect();
+  for (let percent = 100; percent >= LEAST_SCALE_PERCENT; percent -= SCALE_STEP_PERCENT) {
+    box.style.setProperty("--scale", percent / 100);
+    const text = content.getBoundingClientRect();
+    // A single word can be too wide.
+    if (text.height <= height + ROUNDING_PX && text.right <= right + ROUNDING_PX) break;
   }
 }
 

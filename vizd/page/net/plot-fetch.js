@@ -106,7 +106,9 @@ export class PlotFetch {
     const start = Math.max(from, page.oldestAt ?? 0);
     const end = Math.min(to + aheadMs, time.now);
     const stepMs = this.#stepMs(seconds);
-    this.isLoading = start < end;
+    // During playback, the curves that are shown stay right until the next ones have come.
+    const isContinued = time.isPlaying && !this.isLoading && this.#requestedWindow === seconds;
+    this.isLoading = start < end && !isContinued;
     this.#requestedWindow = seconds;
     if (start >= end) {
       store.series.clear(stepMs);

@@ -5,7 +5,7 @@
 import { formatClock } from "../text/clocks.js";
 import { formatDuration } from "../text/numbers.js";
 import { setLabels } from "../ui/dom.js";
-import { ticks } from "../ui/draw.js";
+import { tickCountIn, ticks } from "../ui/draw.js";
 
 /** A label, such as `12:07:11`, and one of its characters. */
 const LABEL_WIDTH = 64;
@@ -21,7 +21,7 @@ export function drawAxis(/** @type {Page} */ page, /** @type {Plot} */ plot, axi
     const isInside = x > plot.x + MARGIN && x < plot.x + plot.width - MARGIN;
     return isInside && main.every((label) => Math.abs(middleOf(label) - x) > distanceFrom(label));
   };
-  const tickCount = plot.isPhone ? 3 : 6;
+  const tickCount = plot.isPhone ? 3 : tickCountIn(plot.width);
   const round = ticks(from, to, tickCount).map(({ at, text }) => ({ x: scale(at), text }));
   setLabels(axis, [...round.filter(hasRoom), ...main]);
 }

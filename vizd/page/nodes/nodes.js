@@ -240,7 +240,7 @@ export class Nodes {
     if (this.pointer.span) return "Release to compare.";
     if (page.fetches.plots.isLoading) return page.loadingText;
     if (time.hover !== undefined) return `at ${formatClock(time.hover)}`;
-    if (page.isStale && time.isLive) return `as of ${formatClock(page.knownUntil())}`;
+    if (page.isOld) return `as of ${formatClock(page.knownUntil())}`;
     return page.store.series.reported.size ? "" : "No fsyncs or requests to plot.";
   }
 

@@ -181,7 +181,9 @@ export class Raster {
   #describeSlider() {
     const { nodes, byNode } = this.#model;
     const selected = byNode.get(this.page.selection.node);
-    const text = selected ? `${selected.name}, ${selected.look.word}` : `${nodes.length} nodes, none selected`;
+    const text = selected
+      ? `${this.page.asOf}${selected.name}, ${selected.look.word}`
+      : `${nodes.length} nodes, none selected`;
     setSlider(this.root, nodes.indexOf(selected), nodes.length - 1, text);
   }
 

@@ -102,8 +102,9 @@ export function rowState(/** @type {Page} */ page, node, at) {
   const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
   const lookWithoutVerdict = page.isOutOfDate ? NOT_LOADED : LOADING;
   const look = isLoading ? lookWithoutVerdict : lookWithFault(shown);
-  const isOld = page.isStale && time.isLive;
-  const word = isWell(shown) && isOld ? "was up" : look.word;
+  // The other words, such as `left` and `no fsyncs`, say what has happened.
+  const isState = !isLoading && (isWell(shown) || shown.look.colour);
+  const word = page.isOld && isState ? `was ${look.word}` : look.word;
   const age = problemAge(shown, look, time.hover ?? at);
   return { shown, glyph: look.glyph, word, style: look.colour || "word", age, isLoading };
 }

@@ -61,7 +61,11 @@ export function showShards(parent, /** @type {Page} */ page, model, createButton
   const create = (currentShard) => onClick(createButton(), () => page.toggleShard(currentShard().id));
   showEach(parent, model.shards, create, (button, shard, index) => {
     const isOpen = page.selection.shard === shard.id;
-    setAttributes(button, { "data-shard": shard.id, "aria-pressed": isOpen, title: shardLabel(shard, model) });
+    setAttributes(button, {
+      "data-shard": shard.id,
+      "aria-pressed": isOpen,
+      title: page.asOf + shardLabel(shard, model),
+    });
     show(button, shard, index);
   });
 }

@@ -7,6 +7,7 @@ import { Memo } from "../data/lists.js";
 import { countStakes, stakeOf } from "../data/stake.js";
 import { HeatMap } from "../storage/heat-map.js";
 import { Lanes } from "../storage/lanes.js";
+import { formatClock } from "../text/clocks.js";
 import { formatCount } from "../text/numbers.js";
 import {
   add,
@@ -151,7 +152,12 @@ export class Shards {
 
   /** The counts of the summary, each with the number of the step that reports it. */
   #drawNote({ shards }, { withNewLeader }) {
-    const { summary, hasCounts } = this.page;
+    const { summary, hasCounts, isOld, isSummaryStale } = this.page;
+    // The counts are the summary's, which can be current while the statuses are not.
+    if (isOld && isSummaryStale) {
+      setPieces(byId("shards-note"), ["count", `as of ${formatClock(this.page.knownUntil())}`]);
+      return;
+    }
     const pieces = [];
     const addCount = (ids, style, text, explains = reportsTrouble) => {
       const step = this.#stepPiece(ids, explains);

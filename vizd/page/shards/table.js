@@ -114,7 +114,9 @@ export class ShardTable {
     const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.side}/${node.fault?.word}`).join();
     const rowInputs = [count, nodeStates, this.measurements.byShard, selection.shard, pointedStep, store.fsyncLimitMs];
     const { widths } = this.nameCells;
-    this.#rowsMemo.get([...inputs, ...rowInputs, widths], () => this.#drawRows(model, changes, names, count));
+    this.#rowsMemo.get([...inputs, ...rowInputs, widths, page.asOf], () =>
+      this.#drawRows(model, changes, names, count),
+    );
   }
 
   /** Return the height that it needs for `LEAST_ROWS_IN_VIEW`, with the bars above them and the note below. */
@@ -184,7 +186,7 @@ export class ShardTable {
   #fillRow(tableRow, row, model, { withNewLeader }, names) {
     const { selection, store } = this.page;
     const [number, writes, leader, replicas, elections, fsync, stalls, heat, load] = tableRow.children;
-    const label = shardLabel(row, model);
+    const label = this.page.asOf + shardLabel(row, model);
     const hasNewLeader = withNewLeader.has(row.id);
     setText(number.firstChild, String(row.id));
     setAttributes(number.firstChild, {

@@ -33,7 +33,8 @@ export class WindowFetch {
     const { answer } = this;
     const { error } = this.#latest;
     if (error) return `Not loaded: ${error.message}.`;
-    if (!this.isCurrent) return "Loading.";
+    const isContinued = answer && this.page.time.isPlaying;
+    if (!this.isCurrent && !isContinued) return "Loading.";
     return answer.truncated ? `Data before ${formatClock(answer.complete_from_ms)} is missing.` : "";
   }
 

@@ -73,11 +73,14 @@ export class CalmStory {
 
   /** The text below the incidents. It says "none" only when the daemon has answered, and not during a problem. */
   #noneText(at, hasEnded) {
-    const { isStale, oldestAt, store, summary } = this.page;
+    const { isOld, isPast, time, store, summary } = this.page;
+    // Before this time, there may have been incidents that the daemon no longer has.
+    const from = this.page.completeFrom ?? this.page.oldestAt;
+    if (at < from) return "";
     if (!summary || !store.incidents.isLoaded) return this.page.loadingText;
-    if (summary.severity) return "The problem above has no incident yet. One opens if it lasts.";
-    if (hasEnded || !oldestAt) return "";
-    if (isStale) return `None from ${formatClock(oldestAt)} to ${formatClock(at)}.`;
-    return `None since ${formatClock(oldestAt)}.`;
+    if (summary.severity) return isOld ? "" : "The problem above has no incident yet. One opens if it lasts.";
+    if (hasEnded || !from) return "";
+    if (isOld || isPast || time.file) return `None from ${formatClock(from)} to ${formatClock(at)}.`;
+    return `None since ${formatClock(from)}.`;
   }
 }

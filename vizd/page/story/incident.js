@@ -207,8 +207,8 @@ function glyphOf(stakes) {
 
 /** The time that the verdicts describe; an empty string if that is the present. */
 function shownClock(/** @type {Page} */ page) {
-  const { time, isStale } = page;
-  if (time.isLive && !isStale && !time.file) return "";
-  const at = time.isLive && isStale ? page.knownUntil() : time.at;
+  const { time, isOld } = page;
+  if (time.isLive && !isOld && !time.file) return "";
+  const at = isOld ? page.knownUntil() : time.at;
   return formatClock(at);
 }

@@ -24,7 +24,7 @@ export class Limits {
   }
 
   draw(/** @type {Model} */ { at, nodes, shards }) {
-    const { time, isStale, store } = this.page;
+    const { time, isOld, store } = this.page;
     const { fsyncLimitMs } = store;
     const rows = [];
     const meanings = [];
@@ -40,8 +40,8 @@ export class Limits {
     }
     rows.push(...this.#replicaRows.get([shards], () => replicaRows(shards)));
 
-    const note = time.isLive && !time.file && !isStale ? "last seconds" : "";
-    setHidden(this.root, !rows.length);
+    const note = time.isLive && !time.file ? "last seconds" : "";
+    setHidden(this.root, !rows.length || isOld);
     setText(this.note, note);
     showEach(this.rows, rows, createLimitRow, showLimit);
     showEach(this.meanings, meanings, () => element("p.explained"), setText);

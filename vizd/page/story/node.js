@@ -76,7 +76,7 @@ class OneNode {
     }
     setText(
       this.heading.second,
-      page.lacksVerdicts ? page.loadingText : roleText(node, model, page.store.clusterHistory),
+      page.lacksVerdicts ? page.loadingText : page.asOf + roleText(node, model, page.store.clusterHistory),
     );
     this.#drawMeasures(node, model.at);
     const incidents = page.store.incidents.hourBefore(model.at).filter((incident) => incident.nodes.includes(id));

@@ -49,7 +49,7 @@ export class ShardStory {
     const shard = model.shards.find((candidate) => candidate.id === id);
     setText(this.heading.title, `Shard ${id}`);
     if (page.lacksVerdicts) setText(this.heading.second, page.loadingText);
-    else if (shard) setText(this.heading.second, statusText(shard, model, page.store.clusterHistory));
+    else if (shard) setText(this.heading.second, page.asOf + statusText(shard, model, page.store.clusterHistory));
     else setText(this.heading.second, "The log has nothing about this shard.");
     this.#drawLines(model.at, id, model.name);
     this.replicas.draw(model, page.lacksVerdicts ? undefined : shard);

@@ -1,4 +1,5 @@
 /** The menu that hands an incident to somebody else: it copies its report or a link, or saves its file. */
+import { lastIncidentOf } from "../frame/headline.js";
 import { ApiError, downloadFile, getReport } from "../net/api.js";
 import { archivedFile } from "../net/page-path.js";
 import { formatBytes } from "../text/numbers.js";
@@ -20,13 +21,17 @@ export class Share {
     });
   }
 
-  /** The shown incident, or else the newest one of the log. */
+  /** The shown incident, or the one that the header names, or else the newest one up to the shown time. */
   get #incident() {
-    return this.page.incident ?? this.page.store.incidents.newestFirst()[0];
+    const { page } = this;
+    const { incident, summary, selection, store, time } = page;
+    // Until it is loaded, any other one could be the wrong one.
+    if (incident || !summary || selection.incident !== undefined) return incident;
+    return lastIncidentOf(page) ?? store.incidents.newestFirst().find(({ from_ms }) => from_ms <= time.at);
   }
 
   draw() {
-    const hasNone = !this.page.incident && !this.page.store.incidents.byId.size;
+    const hasNone = !this.#incident;
     for (const id of ["copy-report", "save-file"]) setAttribute(byId(id), "disabled", hasNone);
   }
 

@@ -43,7 +43,7 @@ export class Stream {
   }
 
   #drawTypes(at) {
-    const { store, sizes, oldestAt } = this.page;
+    const { store, sizes, oldestAt, isOld } = this.page;
     const { series } = store;
     // The newest step is not complete yet.
     const steps = series.steps(series.newest(at) - PLOT_STEPS, at).slice(0, -1);
@@ -52,7 +52,7 @@ export class Stream {
     // A partial step has no rate, but its events have been sent.
     const sentTypes = TYPES.filter((type) => steps.some((step) => series.count(step, [type]) > 0));
     const rows = sentTypes.map((type) => ({ type, rates: ratesOf(type) }));
-    setHidden(this.types.root, !wholeSteps.length);
+    setHidden(this.types.root, !wholeSteps.length || isOld);
     setText(this.types.note, spansText(wholeSteps.length, series.stepMs, rows.length > 0));
     setText(this.none, rows.length ? "" : "No node has sent an event in this time.");
     const width = Math.min(MAX_PLOT_WIDTH, sizes.storyWidth - BESIDE_PLOT);

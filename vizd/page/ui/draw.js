@@ -176,6 +176,9 @@ export function faintly(context, alpha, paint) {
 /** The possible distances between two ticks. Longer ones are whole hours. */
 const STEPS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].map((seconds) => seconds * 1_000);
 
+/** The number of ticks on an axis of this width. A label with seconds needs 80 pixels. */
+export const tickCountIn = (width) => Math.min(6, width / 80);
+
 /** At most about `count` ticks in [from, to], `{at, text}`: hours and minutes, with seconds where steps are shorter. */
 export function ticks(from, to, count) {
   const leastMs = (to - from) / count;

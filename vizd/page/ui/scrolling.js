@@ -28,6 +28,7 @@ export class Scrolling {
   #box;
   #windowSize;
   #story;
+  #panel;
   #choice;
   /** What the user has clicked since the last frame. */
   #clicked;
@@ -96,6 +97,7 @@ export class Scrolling {
     this.#clicked = undefined;
     this.#story = story;
     this.#box = box;
+    if (this.#revealPanel()) return;
     if (!box || !isPageScrolling() || hasOpenedStory) return;
 
     const place = this.#places.get(box);
@@ -104,6 +106,18 @@ export class Scrolling {
     else if (isOtherView && place && !needsPlots) returnTo(box, place, clicked);
     const isStartedByResize = hasStarted && place.windowSize !== this.#windowSize;
     if (isOtherView || isStartedByResize) revealFocus();
+  }
+
+  /** On a phone, the story is below the plots. Scroll to what the user has opened in it, and return whether there is any. */
+  #revealPanel() {
+    const { selection, hasPanel, isPhone } = this.page;
+    const { node, secondNode, shard, span, hasIncidents, hasEvents } = selection;
+    const panel = String([node, secondNode, shard, span, hasIncidents]);
+    // A link starts at the headline.
+    const isOpened = hasPanel && !hasEvents && panel !== (this.#panel ?? panel);
+    this.#panel = panel;
+    if (isOpened && isPhone) byId("story-body").scrollIntoView();
+    return isOpened && isPhone;
   }
 }
 
