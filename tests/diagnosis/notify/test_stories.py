@@ -105,6 +105,21 @@ class OneFaultTests(StoryCase):
     def test_a_short_stall_is_quiet(self) -> None:
         self.assertEqual(self.rings(story_of(Fault(Kind.STALL, 20, {2: 20.5}, amount=1))), [])
 
+    def test_shards_that_stall_one_after_the_other_ring_once(self) -> None:
+        for seed in 1013, 2075:
+            self.check(draw_story(seed))
+
+    def test_the_repair_of_an_outage_of_two_incidents_does_not_ring(self) -> None:
+        story = story_of(Fault(Kind.CRASH, 10, {2: 90}), Fault(Kind.PARTITION, 47, {1: 70}))
+        self.assertEqual(len(self.rings(story)), 2)
+
+    def test_a_takeover_rings_once(self) -> None:
+        self.assertEqual(len(self.rings(story_of(Fault(Kind.TAKEOVER, 20, {2: 50}, is_forgotten=True)))), 1)
+
+    def test_a_harmless_partition_stays_quiet_when_the_daemon_restarts(self) -> None:
+        story = story_of(Fault(Kind.PARTITION, 10, {2: 70}), nodes=5, downtimes=(Span(40, 47),))
+        self.assertEqual(self.rings(story), [])
+
     def test_the_end_names_the_process_that_has_died(self) -> None:
         outcome = self.check(story_of(Fault(Kind.REPLACEMENT, 10, {2: 40})))
         self.assertEqual(outcome.chat[-1].title, "ENDED: Node 2 died.")

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from enum import StrEnum
+from itertools import pairwise
 from typing import NamedTuple
 
 from tests.support.stories.acknowledgements import find_lost_reminders, find_needless_reminders
@@ -13,6 +14,8 @@ from tests.support.stories.story import Story
 
 _CLOSE_S = 180
 """An alert closes within this time of the last repair."""
+_LOOP_RESTARTS = 3
+_MAX_LOOP_WAIT_S = 600
 
 
 class Promise(StrEnum):
@@ -41,8 +44,18 @@ def judge(story: Story, outcome: Outcome) -> list[Breach]:
     return breaches
 
 
+def _loop_wait_s(story: Story) -> float:
+    """Return for how long a further crash of a node that has restarted again and again is to be expected."""
+    intervals_s = []
+    for node in range(1, story.nodes + 1):
+        starts_s = sorted(span.to_s for fault in story.faults for span in fault.spans_without_process(node))
+        if len(starts_s) >= _LOOP_RESTARTS:
+            intervals_s += [later - earlier for earlier, later in pairwise(starts_s)]
+    return min(2 * max(intervals_s, default=0), _MAX_LOOP_WAIT_S)
+
+
 def _find_open_alerts(story: Story, outcome: Outcome) -> Iterator[str]:
-    due_s = story.last_change_s + _CLOSE_S
+    due_s = story.last_change_s + _CLOSE_S + _loop_wait_s(story)
     # The end of an incident says whether its loss still stands. Only then may an alert about a loss stay open.
     has_loss = any(told.title.startswith("ENDED") and ABOUT_LOSS.search(told.text) for told in outcome.chat)
     for ring in outcome.rings:

@@ -22,7 +22,8 @@ _MIN_FLUSH_S = 30
 """No flush is overdue sooner."""
 _LATE_STOP_S = 20
 _BLOCKED_S = 12
-_BLOCKING = (Kind.FREEZE, Kind.HANGING_DISK, Kind.PARTITION)
+_BLOCKING_ALONE = (Kind.FREEZE, Kind.HANGING_DISK)
+_BLOCKING = (*_BLOCKING_ALONE, Kind.PARTITION)
 _STEP_S = 0.5
 _CERTAIN_STOP = re.compile(r"\d shards? takes? no writes")
 
@@ -92,6 +93,12 @@ def _ends_doubt(story: Story, ring: Ring, earlier: list[Ring]) -> bool:
     if not earlier:
         return False
     previous = earlier[-1]
+    # An outage can page before the events show which node has failed. That node needs an alert, too.
+    named = {node for each in earlier if each.is_open(ring.at_s) for node in each.told.nodes}
+    failures = (fault for fault in story.faults if fault.kind in _BLOCKING_ALONE and fault.span.has(ring.at_s))
+    unnamed = {node for fault in failures for node in fault.nodes & ring.told.nodes - named}
+    if any(not story.is_silenced(ring.at_s, frozenset({node})) for node in unnamed):
+        return True
     if _CERTAIN_STOP.search(ring.told.text) and not _CERTAIN_STOP.search(previous.told.text):
         repairs_s = [at_s for fault in story.faults for at_s in fault.repairs_s.values()]
         has_repair = any(previous.at_s < at_s <= ring.at_s for at_s in repairs_s)
@@ -118,6 +125,13 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
         idle_spans = [idle for idle in story.idle if abs(idle.from_s - fault.at_s) <= _BLOCKED_S]
         if fault.kind in _BLOCKING:
             causes += [[_Reason(idle)] for idle in idle_spans]
+        # Until further writes end, a write that was skipped looks like one that hangs.
+        if fault.kind is Kind.LOST_WRITE:
+            causes += [[_Reason(idle)] for idle in story.idle if idle.overlaps(fault.at_s, fault.at_s + _BLOCKED_S)]
+        # A node that is cut off around a start of the daemon looks frozen until it has reconnected.
+        if fault.kind is Kind.PARTITION:
+            starts_s = (each.to_s for each in story.downtimes if abs(each.to_s - fault.at_s) <= _BLOCKED_S)
+            causes += [[_Reason(Span(at_s, at_s), fault.nodes)] for at_s in starts_s]
     return [cause for cause in causes if cause]
 
 

@@ -44,7 +44,7 @@ _MAX_STALLED_ENGINES = 2
 _SLOWNESS = 40
 _CALM_S = 20
 """A story goes on for at least this time after its last change."""
-_MAX_CALM_S = 300
+_MAX_CALM_S = 800
 """If an incident stays open, a story ends after this time."""
 
 

@@ -173,6 +173,7 @@ class CurrentProblem(NamedTuple):
 
     node: int | None
     severity: str
+    is_absence: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,7 +204,7 @@ class Headline:
     :ivar is_end_unknown: the problems may have ended before ``ended_ms``, while the daemon did not run.
     :ivar current_problems: without duplicates; ``None`` if an older daemon has stored the incident.
     :ivar overdue_flushes: the keys of their problems, if no data is lost provided that these flushes finish.
-    :ivar newest_stop_ms: as ``stop_ms``, but of the shortest stop.
+    :ivar newest_stop_ms: when the last of these shards came into trouble.
     :ivar worst_problem: the newest one of the highest severity, also if it is over.
     """
 

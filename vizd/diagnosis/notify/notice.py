@@ -94,6 +94,7 @@ class Notice(msgspec.Struct):
     :ivar planned_work: decides whether the silences for nodes cover it.
     :ivar slow_flushes: decides whether an overdue flush counts for ``may_have_lost_data``.
     :ivar is_silenced: the whole cluster was silenced at the last tick, also if that was before a restart.
+    :ivar is_about_writes: its text says that writes stop or fail.
     :ivar away_nodes: those of the newest version of the incident.
     :ivar failed_nodes: these, and the nodes that have a critical problem or are on a side of a partition.
     :ivar acknowledgement: that of the newest version of the incident. It stops the reminders.
@@ -128,6 +129,7 @@ class Notice(msgspec.Struct):
     planned_work: PlannedWork = msgspec.field(default_factory=PlannedWork)
     slow_flushes: SlowFlushes = msgspec.field(default_factory=SlowFlushes)
     is_silenced: bool = False
+    is_about_writes: bool = False
     away_nodes: frozenset[int] = frozenset()
     failed_nodes: frozenset[int] = frozenset()
     acknowledgement: Acknowledgement | None = None
@@ -178,7 +180,10 @@ class Notice(msgspec.Struct):
         return f"norikv-vizd-{digest[:20]}"
 
     def update(self, incident: Incident, now_s: float, log_ms: int = 0) -> None:
-        """Process a new version of the incident. ``log_ms`` is the time of the log at the last tick."""
+        """Process a new version of the incident. Then call ``raise_outage_if_due``.
+
+        :param log_ms: the time of the log at the last tick.
+        """
         impact = incident.impact
         # After a long calm, ``follow_relapse`` decides whether harm counts, because that depends on the silences.
         if not self.relapses.awaits_relapse:
@@ -206,10 +211,10 @@ class Notice(msgspec.Struct):
         lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
         is_certain = impact.stopped_now > 0
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
-        if headline.newest_stop_ms and log_ms:
-            self.outage.date_growth(now_s, newest_stop_s=now_s - (log_ms - headline.newest_stop_ms) / 1_000)
+        is_dated = bool(headline.newest_stop_ms and log_ms)
+        self.outage.newest_stop_s = now_s - (log_ms - headline.newest_stop_ms) / 1_000 if is_dated else None
+        self.is_about_writes = bool(shards) or impact.may_have_failed_writes
         self._follow_failures(incident)
-        self.raise_outage_if_due(now_s)
         self.acknowledgement = incident.acknowledgement
         self.title = incident.title
         self.lines = [*_impact_lines(incident), _time_line(incident)]
@@ -217,6 +222,9 @@ class Notice(msgspec.Struct):
 
     def raise_outage_if_due(self, now_s: float) -> bool:
         """Return whether the stake has risen. It waits in a silence, so an outage that is over by then is no news."""
+        # A page that first names a node is worth a ring.
+        if self.has_paged and self.away_nodes.issubset(self.reported_nodes or ()):
+            self.outage.take_late_verdicts(now_s)
         return not self.is_silenced and self.outage.raise_stake_if_due(now_s)
 
     def _update_forecast(self, impact: Impact) -> None:
@@ -254,7 +262,9 @@ class Notice(msgspec.Struct):
         looping = incident.headline.looping_nodes
         named = situation.unsilenced((*away, *looping))
         # The first critical message names these nodes. A stored notice may lack the list of them.
-        before = dict.fromkeys(named) if self.reported_nodes is None else self.reported_nodes
+        before = self.reported_nodes
+        if before is None:
+            before = dict.fromkeys(named | situation.unsilenced(_crashed_nodes(incident)))
         returns_s = {node: None if node in away else back_s or now_s for node, back_s in before.items()}
         reported = {}
         for node, back_s in returns_s.items():
@@ -365,6 +375,12 @@ class Notice(msgspec.Struct):
             self.reported_nodes = part.reported_nodes | (self.reported_nodes or {})
         for receiver_key, knowledge in part.knowledge.items():
             self.known_by(receiver_key).merge(knowledge, shared_shards)
+
+
+def _crashed_nodes(incident: Incident) -> list[int]:
+    """Return the node whose absence has made an incident critical, if any. It may be back already."""
+    problem = incident.headline.worst_problem
+    return [problem.node] if problem is not None and problem.is_absence and problem.node is not None else []
 
 
 def _merged_relapses(paged: Sequence[Notice]) -> RelapseDetector:

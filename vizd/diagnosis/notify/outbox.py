@@ -221,7 +221,7 @@ class Outbox:
         if notice.stake.is_worse_than(known):
             return News.NEW if known == NOTHING else News.WORSE
         # Good news that has waited for its quota can be outdated. The stake is then about to change again.
-        if notice.stake != known and not notice.outage.has_halved and self._is_outage_counted(notice):
+        if notice.stake.is_news_after(known) and not notice.outage.has_halved and self._is_outage_counted(notice):
             return News.BETTER
         repeat_s = self._settings.repeat_s
         is_still_critical = notice.level == CRITICAL and not notice.is_ending

@@ -230,6 +230,7 @@ class Schedule:
         details_before = _stored_details(notice)
         notice.update(incident, self.now_s, self._situation.log_ms)
         self._versions[incident.id] = incident
+        self._raise_outage_if_due(notice)
         if notice.stake.is_worse_than(stake_before):
             self._hold(notice)
         if notice.stake != stake_before or _stored_details(notice) != details_before:
@@ -363,7 +364,7 @@ class Schedule:
 
     def _release(self, notice: Notice) -> None:
         notice.held_s = None
-        notice.outage.note_page(self.now_s)
+        notice.outage.note_page(self.now_s, is_about_writes=notice.is_about_writes)
         self._note_change()
 
     def _advance_planned_work(self, notice: Notice, incident: Incident) -> None:
@@ -391,12 +392,30 @@ class Schedule:
         unreported = set(incident.headline.away_nodes or ()).difference(notice.reported_nodes or ())
         has_evidence = has_evidence and not self._situation.unsilenced(unreported)
         was_only_risk = outage.is_only_risk
-        is_worse = notice.raise_outage_if_due(self.now_s)
+        is_worse = self._raise_outage_if_due(notice)
         is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
         if is_worse:
             self._hold(notice)
         if is_worse or is_better or outage.is_only_risk != was_only_risk:
             self._note_change()
+
+    def _raise_outage_if_due(self, notice: Notice) -> bool:
+        """Return whether the stake has risen. An outage waits while the page of another incident stands for it."""
+        is_first_stop = notice.outage.current and not notice.outage.shards
+        if (
+            is_first_stop
+            and notice.has_paged
+            and any(self._tells_of(each, notice) for each in self._state.notices.values())
+        ):
+            return False
+        return notice.raise_outage_if_due(self.now_s)
+
+    def _tells_of(self, paged: Notice, notice: Notice) -> bool:
+        """Return whether the last page about one incident was about the shards that another one counts now."""
+        outage = notice.outage
+        if paged.stake.shards < outage.current or not paged.has_paged or not outage.precedes_page(paged.outage):
+            return False
+        return self._situation.find_troubled(notice.nodes) <= self._shards_of(paged.id)
 
     def _is_outage_counted(self, notice: Notice) -> bool:
         """Return whether all shards of an incident are known to take writes, except those that its outage counts.

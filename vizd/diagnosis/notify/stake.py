@@ -79,6 +79,10 @@ class Stake(msgspec.Struct, frozen=True):
         has_stopped = self.shards > 0 and self.stops > known.stops
         return has_stopped or (self.may_have_lost_data and not known.may_have_lost_data)
 
+    def is_news_after(self, known: "Stake") -> bool:
+        """Return whether it differs in more than shards that ``Outage.take_late_verdicts`` has added."""
+        return msgspec.structs.replace(self, shards=min(self.shards, known.shards)) != known
+
     def merged_with(self, other: "Stake", shared_shards: int) -> "Stake":
         """Return the stake of two incidents that have become one. Up to ``shared_shards`` are counted by both."""
         return Stake(
@@ -112,7 +116,8 @@ class Outage(msgspec.Struct):
     :ivar paged_s: when the last bad news about the incident went out.
     :ivar is_only_risk: so far, receivers are told only that shards are at risk.
     :ivar is_mending: a node has returned since ``paged_s``, and nothing has failed since that.
-    :ivar paged_shards: how many had stopped before ``paged_s``, if that has turned out to be more than ``shards``.
+    :ivar newest_stop_s: when the last of the ``current`` shards came into trouble; ``None`` if that is not known.
+    :ivar is_page_about_writes: the page at ``paged_s`` has said that writes stop or fail.
     """
 
     shards: int = 0
@@ -128,7 +133,8 @@ class Outage(msgspec.Struct):
     paged_s: float = 0
     is_only_risk: bool = False
     is_mending: bool = False
-    paged_shards: int = 0
+    newest_stop_s: float | None = None
+    is_page_about_writes: bool = False
 
     @property
     def has_halved(self) -> bool:
@@ -159,10 +165,16 @@ class Outage(msgspec.Struct):
         elif self.certain_s is None:
             self.certain_s = now_s
 
-    def date_growth(self, now_s: float, newest_stop_s: float) -> None:
-        """Take a larger number as no news if all these shards had stopped before a recent page about the outage."""
-        if self.shards and newest_stop_s < self.paged_s and now_s - self.paged_s <= _EVIDENCE_S:
-            self.paged_shards = max(self.paged_shards, self.current)
+    def precedes_page(self, paged: "Outage") -> bool:
+        """Return whether all these shards had stopped before the last page of an outage, and that was about writes."""
+        return paged.is_page_about_writes and self.newest_stop_s is not None and self.newest_stop_s < paged.paged_s
+
+    def take_late_verdicts(self, now_s: float) -> None:
+        """Raise ``shards`` without an alert if the fault of a recent page only turns out to have stopped more."""
+        if self.current > self.shards and self.precedes_page(self) and now_s - self.paged_s <= _EVIDENCE_S:
+            self.is_only_risk |= not self.shards
+            self.shards = self.current
+            self.reported_s = max(self.reported_s, self.began_s)
 
     def raise_stake_if_due(self, now_s: float) -> bool:
         """Raise the stake if writes stop after a recovery or a risk, for long, or for twice as many shards.
@@ -174,8 +186,7 @@ class Outage(msgspec.Struct):
         is_reported = self.reported_s >= self.began_s
         is_long = now_s - self.began_s >= _LONG_STOP_S
         growth_s = _RECURRING_GROWTH_S if self.is_recurring else _GROWTH_S
-        known_shards = max(self.shards, self.paged_shards)
-        has_doubled = self.current >= 2 * known_shards and now_s - self.reported_s >= growth_s
+        has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= growth_s
         counts_as_recovered = self.shards == 0
         is_late_stop = False
         # The elections with which shards recover stop them for a moment.
@@ -195,9 +206,10 @@ class Outage(msgspec.Struct):
         self.paged_s = now_s
         return True
 
-    def note_page(self, now_s: float) -> None:
+    def note_page(self, now_s: float, *, is_about_writes: bool) -> None:
         """Note that bad news goes out. Its text says whether shards have stopped."""
         self.paged_s = now_s
+        self.is_page_about_writes = is_about_writes
         self.is_mending = False
         self.is_only_risk = self.is_only_risk and self.certain_s is None
 
@@ -216,6 +228,5 @@ class Outage(msgspec.Struct):
         if now_s - self.lower_s < wait_s:
             return False
         self.shards = self.current
-        self.paged_shards = 0
         self.lower_s = None
         return True

@@ -126,10 +126,15 @@ class AffectedShards:
             or (with_failing and statuses[shard].writes_reason == "failing")
         ]
 
-    def stops_ms(self) -> list[int]:
-        """Return since when each has taken no writes, or probably none, unless it takes some."""
+    def newest_trouble_ms(self) -> int:
+        """Return when the last one came into trouble; 0 if none is in trouble."""
+        evidence = self._cluster.shards.evidence
+        return max((evidence[shard].trouble_ms or 0 for shard in (*self.stopped, *self.at_risk)), default=0)
+
+    def longest_stop_ms(self) -> int:
+        """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""
         shards = [self._cluster.shards.evidence[shard] for shard in (*self.stopped, *self.at_risk)]
-        return [shard.stopped_since_ms for shard in shards]
+        return min((shard.stopped_since_ms for shard in shards), default=0)
 
     def clause(self) -> str:
         """Return the worst that can be said about their writes; an empty string if all take writes now."""

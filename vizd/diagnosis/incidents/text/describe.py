@@ -190,7 +190,6 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     without_data = {absence.node for absence in cause.absences if absence.kind not in harmless_kinds}
     looping = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
     effects = effects_of(cluster, affected, lasting, text.sides)
-    stops_ms = affected.stops_ms()
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
@@ -200,8 +199,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         totals=total_sentences(cluster, affected) or side_sentences(cluster, effects, text.sides),
         about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
         is_recurring=bool(affected.recurring),
-        stop_ms=min(stops_ms, default=0),
-        newest_stop_ms=max(stops_ms, default=0),
+        stop_ms=affected.longest_stop_ms(),
+        newest_stop_ms=affected.newest_trouble_ms(),
         down_nodes=tuple(sorted(down)),
         away_nodes=tuple(sorted(down | without_data)),
         looping_nodes=tuple(sorted(looping)),
@@ -232,14 +231,15 @@ def _as_it_seems(cluster: Cluster, absence: Absence) -> Absence:
 
 
 def _current_problems(lasting: Sequence[Problem]) -> tuple[CurrentProblem, ...]:
-    described = (CurrentProblem(each.node, each.rule_class.severity) for each in lasting if not each.has_ceased)
+    current = (problem for problem in lasting if not problem.has_ceased)
+    described = (CurrentProblem(each.node, each.rule_class.severity, each.traits.is_absence) for each in current)
     return tuple(dict.fromkeys(described))
 
 
 def _worst_problem(record: Record) -> CurrentProblem | None:
     worst_problems = (problem for problem in record.problems if problem.rule_class.severity == record.severity)
     newest = max(worst_problems, key=lambda problem: problem.from_ms, default=None)
-    return CurrentProblem(newest.node, record.severity) if newest else None
+    return CurrentProblem(newest.node, record.severity, newest.traits.is_absence) if newest else None
 
 
 def _overdue_flushes(record: Record) -> tuple[str, ...]:

@@ -179,9 +179,10 @@ class Downtime:
         """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
         backlog = self.backlog
         replicas = self._cluster.statuses.shards[shard].replicas
+        may_have_stopped = shard in backlog.last_write_ms or any(map(self._is_unheard, replicas))
         if backlog.covers(noticed_ms):
             possible_ms = noticed_ms - _SUSPECTED_MS
-        elif backlog.is_catching_up(noticed_ms) and any(map(self._is_unheard, replicas)):
+        elif backlog.is_catching_up(noticed_ms) and may_have_stopped:
             possible_ms = backlog.from_ms
         else:
             return noticed_ms

@@ -29,7 +29,7 @@ from vizd.diagnosis.verdicts.status import (
     NodeStatus,
     Statuses,
 )
-from vizd.eventlog.marks import CLOSED, FORGOTTEN
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED
 
 __all__ = ["NodeJudge"]
 
@@ -177,6 +177,9 @@ class NodeJudge:
         may_be_cut_off = member.may_reconnect and has_run_while_missed
         states = set()
         for report in self._reports.about(node).values():
+            # A node that was only cut off when the daemon ended its stream gets the usual time to reconnect.
+            if member.stream == INTERRUPTED and report.since_ms < member.heard_ms:
+                continue
             reporter = self._members.get(report.reporter)
             is_talking = reporter is not None and reporter.stream == TALKING
             # An isolated node suspects all others, so its reports do not show that one of them is down. A new one does
