@@ -208,6 +208,7 @@ class StakeTests(ScheduleCase):
     def test_a_notice_that_waits_for_a_lower_stake_has_the_newest_text(self) -> None:
         notice = Notice("x")
         notice.update(replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),)), now_s=0)
+        notice.raise_outage_if_due(now_s=0)
         notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
         self.assertEqual((notice.stake.shards, notice.lines[0]), (12, "3 shards take no writes."))
         self.assertEqual(notice.advice, ["What to do: Start node 2."])

@@ -132,6 +132,9 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
         if fault.kind is Kind.PARTITION:
             starts_s = (each.to_s for each in story.downtimes if abs(each.to_s - fault.at_s) <= _BLOCKED_S)
             causes += [[_Reason(Span(at_s, at_s), fault.nodes)] for at_s in starts_s]
+            # It is a further reason for an outage that lasts.
+            if any(stop.span.has(fault.at_s - _STEP_S) for stop in outcome.stops):
+                causes.append([_Reason(fault.span)])
     return [cause for cause in causes if cause]
 
 

@@ -158,7 +158,7 @@ class Impact:
 
 
 class CriticalProblem(NamedTuple):
-    """What notifications need to know about a critical problem. ``Traits`` describes the two flags.
+    """What notifications need to know about a critical problem. ``Traits`` describes the flags.
 
     :ivar node: the node that it is about; ``None`` if it is about a shard, or about the whole cluster.
     """
@@ -166,6 +166,7 @@ class CriticalProblem(NamedTuple):
     node: int | None
     is_forecast: bool
     may_lose_data: bool
+    delays_engine: bool = False
 
 
 class CurrentProblem(NamedTuple):

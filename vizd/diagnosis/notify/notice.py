@@ -94,7 +94,7 @@ class Notice(msgspec.Struct):
     :ivar planned_work: decides whether the silences for nodes cover it.
     :ivar slow_flushes: decides whether an overdue flush counts for ``may_have_lost_data``.
     :ivar is_silenced: the whole cluster was silenced at the last tick, also if that was before a restart.
-    :ivar is_about_writes: its text says that writes stop or fail.
+    :ivar is_about_writes: its text says that writes have stopped.
     :ivar away_nodes: those of the newest version of the incident.
     :ivar failed_nodes: these, and the nodes that have a critical problem or are on a side of a partition.
     :ivar acknowledgement: that of the newest version of the incident. It stops the reminders.
@@ -213,7 +213,7 @@ class Notice(msgspec.Struct):
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
         is_dated = bool(headline.newest_stop_ms and log_ms)
         self.outage.newest_stop_s = now_s - (log_ms - headline.newest_stop_ms) / 1_000 if is_dated else None
-        self.is_about_writes = bool(shards) or impact.may_have_failed_writes
+        self.is_about_writes = bool(shards) or any(each.delays_engine for each in headline.critical_problems or ())
         self._follow_failures(incident)
         self.acknowledgement = incident.acknowledgement
         self.title = incident.title

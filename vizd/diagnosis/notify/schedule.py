@@ -401,12 +401,10 @@ class Schedule:
 
     def _raise_outage_if_due(self, notice: Notice) -> bool:
         """Return whether the stake has risen. An outage waits while the page of another incident stands for it."""
-        is_first_stop = notice.outage.current and not notice.outage.shards
-        if (
-            is_first_stop
-            and notice.has_paged
-            and any(self._tells_of(each, notice) for each in self._state.notices.values())
-        ):
+        is_first_stop = notice.outage.current > 0 and not notice.outage.shards
+        # The first page of an incident goes out anyway, and has to count its shards.
+        is_quiet = notice.has_paged or notice.planned_work.is_silenced(self._situation)
+        if is_first_stop and is_quiet and any(self._tells_of(each, notice) for each in self._state.notices.values()):
             return False
         return notice.raise_outage_if_due(self.now_s)
 

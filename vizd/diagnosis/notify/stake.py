@@ -117,7 +117,7 @@ class Outage(msgspec.Struct):
     :ivar is_only_risk: so far, receivers are told only that shards are at risk.
     :ivar is_mending: a node has returned since ``paged_s``, and nothing has failed since that.
     :ivar newest_stop_s: when the last of the ``current`` shards came into trouble; ``None`` if that is not known.
-    :ivar is_page_about_writes: the page at ``paged_s`` has said that writes stop or fail.
+    :ivar is_page_about_writes: the page at ``paged_s`` has said that writes have stopped.
     """
 
     shards: int = 0

@@ -252,7 +252,10 @@ def _overdue_flushes(record: Record) -> tuple[str, ...]:
 
 
 def _critical_problems(critical: Sequence[Problem]) -> tuple[CriticalProblem, ...]:
-    described = (CriticalProblem(each.node, each.traits.is_forecast, each.traits.may_lose_data) for each in critical)
+    described = (
+        CriticalProblem(each.node, each.traits.is_forecast, each.traits.may_lose_data, each.traits.delays_engine)
+        for each in critical
+    )
     return tuple(dict.fromkeys(described))
 
 
