@@ -158,7 +158,7 @@ class Impact:
 
 
 class CriticalProblem(NamedTuple):
-    """What notifications need to know about a critical problem. ``Traits`` describes the flags.
+    """What notifications need to know about a critical problem. ``Traits`` describes the two flags.
 
     :ivar node: the node that it is about; ``None`` if it is about a shard, or about the whole cluster.
     """
@@ -166,15 +166,15 @@ class CriticalProblem(NamedTuple):
     node: int | None
     is_forecast: bool
     may_lose_data: bool
-    delays_engine: bool = False
 
 
 class CurrentProblem(NamedTuple):
-    """A problem whose condition holds now. ``node`` is ``None`` if it is about a shard, or about the whole cluster."""
+    """What notifications need to know about a problem of any severity. The fields are like those of the class above."""
 
     node: int | None
     severity: str
     is_absence: bool = False
+    delays_engine: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,7 +203,7 @@ class Headline:
     :ivar looping_nodes: the nodes that are in a restart loop, whether or not they run now.
     :ivar critical_problems: those that last, without duplicates; ``None`` if an older daemon has stored the incident.
     :ivar is_end_unknown: the problems may have ended before ``ended_ms``, while the daemon did not run.
-    :ivar current_problems: without duplicates; ``None`` if an older daemon has stored the incident.
+    :ivar current_problems: as ``critical_problems``, but all whose condition holds now.
     :ivar overdue_flushes: the keys of their problems, if no data is lost provided that these flushes finish.
     :ivar newest_stop_ms: when the last of these shards came into trouble.
     :ivar worst_problem: the newest one of the highest severity, also if it is over.

@@ -6,6 +6,7 @@ These modules decide what is sent, and when. They have no clock and no I/O.
 - ``schedules`` has one schedule for each severity of the receivers. ``moves`` takes a receiver from one to another.
 - ``notice`` keeps the text about one incident, and ``stake`` how bad the incident is. ``relapse`` detects
   that it is critical again after a long calm. ``basis`` says which log and which rules have found it.
+  ``planned_work`` decides whether silences for nodes cover it, and ``slow_flushes`` whether an overdue flush counts.
 - ``outbox`` compares this with what one receiver has confirmed, and ``message`` puts the difference into words.
   ``routing`` has its facts for programs. ``alerts`` chooses the keys of alerts, and closes those of a pager.
 - ``groups`` gives the recipients of one receiver several outboxes while some of them fail. ``audience`` names them.

@@ -213,7 +213,8 @@ class Notice(msgspec.Struct):
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
         is_dated = bool(headline.newest_stop_ms and log_ms)
         self.outage.newest_stop_s = now_s - (log_ms - headline.newest_stop_ms) / 1_000 if is_dated else None
-        self.is_about_writes = bool(shards) or any(each.delays_engine for each in headline.critical_problems or ())
+        has_stall = any(each.delays_engine and each.severity == "critical" for each in headline.current_problems or ())
+        self.is_about_writes = bool(shards) or has_stall
         self._follow_failures(incident)
         self.acknowledgement = incident.acknowledgement
         self.title = incident.title

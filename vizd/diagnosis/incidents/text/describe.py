@@ -230,16 +230,19 @@ def _as_it_seems(cluster: Cluster, absence: Absence) -> Absence:
     return absence
 
 
+def _outline(problem: Problem) -> CurrentProblem:
+    traits = problem.traits
+    return CurrentProblem(problem.node, problem.rule_class.severity, traits.is_absence, traits.delays_engine)
+
+
 def _current_problems(lasting: Sequence[Problem]) -> tuple[CurrentProblem, ...]:
-    current = (problem for problem in lasting if not problem.has_ceased)
-    described = (CurrentProblem(each.node, each.rule_class.severity, each.traits.is_absence) for each in current)
-    return tuple(dict.fromkeys(described))
+    return tuple(dict.fromkeys(_outline(problem) for problem in lasting if not problem.has_ceased))
 
 
 def _worst_problem(record: Record) -> CurrentProblem | None:
     worst_problems = (problem for problem in record.problems if problem.rule_class.severity == record.severity)
     newest = max(worst_problems, key=lambda problem: problem.from_ms, default=None)
-    return CurrentProblem(newest.node, record.severity, newest.traits.is_absence) if newest else None
+    return _outline(newest) if newest else None
 
 
 def _overdue_flushes(record: Record) -> tuple[str, ...]:
@@ -252,10 +255,7 @@ def _overdue_flushes(record: Record) -> tuple[str, ...]:
 
 
 def _critical_problems(critical: Sequence[Problem]) -> tuple[CriticalProblem, ...]:
-    described = (
-        CriticalProblem(each.node, each.traits.is_forecast, each.traits.may_lose_data, each.traits.delays_engine)
-        for each in critical
-    )
+    described = (CriticalProblem(each.node, each.traits.is_forecast, each.traits.may_lose_data) for each in critical)
     return tuple(dict.fromkeys(described))
 
 
