@@ -31,7 +31,9 @@ from vizd.diagnosis.incidents.tracking.grouping import Groups
 from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks
 from vizd.diagnosis.incidents.tracking.measurements import Measurements
 from vizd.diagnosis.incidents.tracking.observation import Observer
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL
 from vizd.diagnosis.incidents.tracking.rebuild import rebuild_from_findings
+from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.reports import Reachability
 from vizd.eventlog.window import Window
@@ -160,13 +162,19 @@ class Incidents:
         return changed_ms is not None and self._time.now_ms - changed_ms >= _MAX_WAIT_MS
 
     def _is_update_due(self) -> bool:
-        """Return whether a change must not wait: it follows a calm time, or an incident opens, merges or ends."""
+        """Return whether a change must not wait: it follows a calm time, or is a turn of an incident."""
         now_ms = self._time.now_ms
         calm_since_ms = self._store.newest_summary_ms or 0
         if now_ms - calm_since_ms >= _UPDATE_MS:
             return True
-        groups = self._groups
-        return any(record.needs_version_now or groups.is_over(record, now_ms) for record in groups.records.values())
+        return any(map(self._has_turned, self._groups.records.values()))
+
+    def _has_turned(self, record: Record) -> bool:
+        """Return whether an incident has opened, merged or ended, or has become critical and so has to page."""
+        if record.needs_version_now or self._groups.is_over(record, self._time.now_ms):
+            return True
+        shown = self._store.newest.get(record.id)
+        return shown is not None and shown.severity != CRITICAL and record.severity == CRITICAL
 
     def _update(self) -> None:
         """End the incidents that are over, and make versions of the others and of the summary, all of one instant."""

@@ -117,6 +117,7 @@ class Outage(msgspec.Struct):
     :ivar is_only_risk: so far, receivers are told only that shards are at risk.
     :ivar is_mending: a node has returned since ``paged_s``, and nothing has failed since that.
     :ivar newest_stop_s: when the last of the ``current`` shards came into trouble; ``None`` if that is not known.
+    :ivar late_shards: the part of ``shards`` that no message has counted, see ``take_late_verdicts``.
     :ivar is_page_about_writes: the page at ``paged_s`` has said that writes have stopped.
     """
 
@@ -134,6 +135,7 @@ class Outage(msgspec.Struct):
     is_only_risk: bool = False
     is_mending: bool = False
     newest_stop_s: float | None = None
+    late_shards: int = 0
     is_page_about_writes: bool = False
 
     @property
@@ -173,6 +175,7 @@ class Outage(msgspec.Struct):
         """Raise ``shards`` without an alert if the fault of a recent page only turns out to have stopped more."""
         if self.current > self.shards and self.precedes_page(self) and now_s - self.paged_s <= _EVIDENCE_S:
             self.is_only_risk |= not self.shards
+            self.late_shards += self.current - self.shards
             self.shards = self.current
             self.reported_s = max(self.reported_s, self.began_s)
 
@@ -186,7 +189,9 @@ class Outage(msgspec.Struct):
         is_reported = self.reported_s >= self.began_s
         is_long = now_s - self.began_s >= _LONG_STOP_S
         growth_s = _RECURRING_GROWTH_S if self.is_recurring else _GROWTH_S
-        has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= growth_s
+        told_shards = self.shards - self.late_shards
+        has_grown = self.current > self.shards and self.current >= 2 * told_shards
+        has_doubled = has_grown and now_s - self.reported_s >= growth_s
         counts_as_recovered = self.shards == 0
         is_late_stop = False
         # The elections with which shards recover stop them for a moment.
@@ -201,6 +206,7 @@ class Outage(msgspec.Struct):
         if counts_as_recovered and self.stops:
             self.returns += 1
         self.shards = self.current
+        self.late_shards = 0
         self.stops += 1
         self.reported_s = now_s
         self.paged_s = now_s
@@ -209,6 +215,7 @@ class Outage(msgspec.Struct):
     def note_page(self, now_s: float, *, is_about_writes: bool) -> None:
         """Note that bad news goes out. Its text says whether shards have stopped."""
         self.paged_s = now_s
+        self.late_shards = 0
         self.is_page_about_writes = is_about_writes
         self.is_mending = False
         self.is_only_risk = self.is_only_risk and self.certain_s is None
@@ -228,5 +235,6 @@ class Outage(msgspec.Struct):
         if now_s - self.lower_s < wait_s:
             return False
         self.shards = self.current
+        self.late_shards = 0
         self.lower_s = None
         return True
