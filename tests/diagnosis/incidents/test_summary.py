@@ -176,8 +176,8 @@ class EarlierInstantTests(ScriptedTests):
         self.assertEqual(self.cluster.incidents.at(dead_ms + 200_000)[0].title, "Node 2 died.")
 
     def test_beyond_the_limit_the_history_says_since_when_it_is_exact(self) -> None:
-        self.patch(versions, "_CHUNK_BYTES", 1_000)
-        self.patch(versions, "_MAX_PACKED_BYTES", 2_500)  # Room for two chunks.
+        self.patch(versions, "_CHUNK_BYTES", 1_300)  # Three versions.
+        self.patch(versions, "_MAX_PACKED_BYTES", 3_000)  # Room for two chunks.
         cluster = self.cluster
         said = {}
         for ms in range(200, 400):

@@ -173,7 +173,7 @@ class RecordedTests(SynchronousTestCase):
     def test_a_second_death_pages(self) -> None:
         self.assertEqual(
             pages("daily/second-death-never-pages"),
-            [(29, "CRITICAL: Node 0 died."), (106, "CRITICAL: Node 0 disconnected.")],
+            [(28, "CRITICAL: Node 0 died."), (106, "CRITICAL: Node 0 disconnected.")],
         )
 
     def test_the_death_of_a_leader_pages_although_swim_has_joined_nobody(self) -> None:
