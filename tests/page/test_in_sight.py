@@ -48,16 +48,17 @@ class InSightTests(PageTestCase):
 
     def test_the_headline_is_whole_and_the_page_is_no_wider_than_the_window(self) -> None:
         page = self.open_outage(width=320, height=800)
-        for width, path in itertools.product((320, 768), ("/?events=true", "/")):
+        now_ms = self.night.ask("/api/silences")["at_ms"]
+        for width, path in itertools.product((320, 768), (f"/?events=true&at={now_ms}", "/")):
             page.resize(width, 800)
             page.visit(f"http://127.0.0.1:{self.night.daemon.http_port}{path}")
-            page.wait_for("it is loaded", lambda: page.find("#blocks button") and page.text("#cluster-name"))
-            self.assertEqual(page.run(_CUT, "#header, #headline, #headline-text"), [], (path, width))
+            page.wait_for("it is loaded", lambda: "no writes" in page.part("headline") and page.text("#cluster-name"))
+            self.assertEqual(page.run(_CUT, "#header, #headline-text, #shards-note"), [], (path, width))
             self.assertLessEqual(page.box("#headline")["bottom"], page.box("#header")["bottom"])
             self.assertEqual(page.run("return document.documentElement.scrollWidth"), width)
 
     def test_a_tap_on_a_phone_brings_its_panel_into_view(self) -> None:
-        page = self.open_outage(width=360, height=640)
+        page = self.open_outage(width=360, height=480)
         for target, part in (("#rows .row", "node"), ("#all-incidents", "incidents")):
             page.shown(target)
             page.run("scrollTo(0, 0); document.querySelector(arguments[0]).click()", target)
