@@ -19,8 +19,8 @@ export function statusOf(/** @type {TableState} */ { page, source, place, terms,
   const wide = terms.find((term) => term.isTooWide);
   if (wide) return [`“${wide.word}” is too wide. A range can have at most ${MAX_IN_RANGE} numbers.`, true];
   if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
-  if (page.isOld) return [`No new events have arrived since ${formatClock(page.knownUntil())}.`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
+  if (page.isOld) return [`No new events have arrived since ${formatClock(page.knownUntil())}.`, true];
   if (source?.isIncomplete) return ["The live stream has left out some events. Scroll or pause to see all.", true];
   // Held rows stay as they are, so nothing is loaded for their new place.
   const isDragged = isHeld && source?.isReady && !place.isLive;
