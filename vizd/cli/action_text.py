@@ -8,7 +8,7 @@ from vizd.client.incidents import Acknowledgement, Incident
 from vizd.client.timestamps import time_text
 from vizd.util.time_units import duration_text
 
-__all__ = ["acknowledgement_text", "acknowledgement_texts", "listed_silence_text", "silence_text"]
+__all__ = ["acknowledgement_text", "acknowledgement_texts", "ended_silence_text", "listed_silence_text", "silence_text"]
 
 
 def silence_text(silence: Mapping[str, Any], now_ms: int | None = None) -> str:
@@ -29,6 +29,13 @@ def silence_text(silence: Mapping[str, Any], now_ms: int | None = None) -> str:
 def listed_silence_text(silence: Mapping[str, Any], now_ms: int) -> str:
     """Return ``silence_text``, and the id that ``vizctl silence off`` takes."""
     return f"{silence_text(silence, now_ms)} [{silence['id']}]"
+
+
+def ended_silence_text(silence: Mapping[str, Any]) -> str:
+    """Return what a silence was about, without the times that no longer hold."""
+    owner = f" by {silence['by']}" if silence.get("by") else ""
+    subject = silence["about"] or "the whole cluster"
+    return f"the silence of {subject}{owner}{_in_brackets(silence['reason'])} [{silence['id']}]"
 
 
 def acknowledgement_text(acknowledgement: Acknowledgement, subject: str = "") -> str:

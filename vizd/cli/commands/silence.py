@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from vizd.cli.acting import OFF, check_texts, exit_on_errors, parse_action_duration, require_operator, uses_http
-from vizd.cli.action_text import listed_silence_text, silence_text
+from vizd.cli.action_text import ended_silence_text, listed_silence_text, silence_text
 from vizd.cli.grpc_options import (
     OperatorAccess,
     has_grpc_target,
@@ -230,7 +230,7 @@ async def _end_by_http(options: CommonOptions, silence_id: str | None, ends_all:
     else:
         _print("You had no active silence." if staying else "There was no silence.")
     for each in ended:
-        _print(f"Ended: {listed_silence_text(each, now_ms)}")
+        _print(f"Ended: {ended_silence_text(each)}")
     for each in staying:
         _print(f"Stays: {listed_silence_text(each, now_ms)}")
 
