@@ -329,6 +329,11 @@ class Ownership(RegistryTests):
         self.registry.disconnect(stream)
         self.connect()
 
+    def test_a_new_incarnation_does_not_wait_for_the_last_ack_of_the_old_one(self) -> None:
+        self.connect().is_finished = True
+        stream = self.connect(PublisherId(1, "one", 0xB))
+        self.assertIs(self.registry.streams[1], stream)
+
     def test_a_new_incarnation_replaces_a_silent_one(self) -> None:
         self.registry.mark_silent(self.connect())
         reborn = PublisherId(1, "one", 0xB)

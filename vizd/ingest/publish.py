@@ -281,6 +281,8 @@ class PublishCalls:
         acknowledging = asyncio.create_task(call.send_acks(stream.known))
         try:
             await self._read_messages(call, stream)
+            # The next process of the node need not wait until the events of this one are stored.
+            stream.is_finished = not stream.known.publisher.is_of_watcher
         finally:
             await call.stop_acks(acknowledging, LAST_ACK_TIMEOUT_S)
             with contextlib.suppress(asyncio.CancelledError, *_CONNECTION_ERRORS):

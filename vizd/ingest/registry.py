@@ -182,6 +182,7 @@ class Stream:
     :ivar silent: nothing was received for so long that the node counts as disconnected.
     :ivar has_node_ended: a watcher has seen the end of the node's process.
     :ivar version: ``Hello.node_version``.
+    :ivar is_finished: the node has sent its last message, and only waits for the last ack.
     """
 
     known: KnownPublisher
@@ -190,6 +191,7 @@ class Stream:
     silent: bool = False
     has_node_ended: bool = False
     version: str = ""
+    is_finished: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -322,7 +324,7 @@ class Registry:
         _check_range("Hello.acked_through", acked_through, "the highest seq that was acked; 0 if none was")
         previous = self.streams.get(publisher.node)
         is_fenced = self._is_fenced(publisher)
-        if previous and not previous.silent:
+        if previous and not (previous.silent or previous.is_finished):
             check_number_is_free(publisher, previous.known.publisher, is_fenced=is_fenced)
         if is_fenced:
             raise _fenced_error(publisher)

@@ -111,10 +111,12 @@ class Stream:
         self.ended: grpc.StatusCode | None = None
         self._sent: deque[bytes | None] = deque()
         self._news = asyncio.Event()
+        self._is_answered = False
 
     @property
     def unread(self) -> bool:
-        return bool(self._sent) and self.task is not None and not self.task.done()
+        # A Hello can wait for an earlier process, and so for the simulated time.
+        return bool(self._sent) and self._is_answered and self.task is not None and not self.task.done()
 
     def send(self, message: bytes | None) -> None:
         self._sent.append(message)
@@ -137,6 +139,7 @@ class Stream:
         return grpc.aio.EOF if message is None else message
 
     async def write(self, response: PublishResponse) -> None:
+        self._is_answered = True
         self.answers.append(response)
 
     async def abort(self, code: grpc.StatusCode, details: str) -> None:
