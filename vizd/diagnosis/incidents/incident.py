@@ -371,7 +371,9 @@ class Summary:
     """The cluster in one or two sentences, at one instant.
 
     :ivar since_ms: the start of the duration that ``AGE`` stands for, until ``as_of`` has replaced it.
-    :ivar last_incident: the id of the incident that ``also`` names as the last one.
+    :ivar last_incident: the id of the incident that ``also`` names as the last one. It is not stored, because a
+        file must not have the ids of other times.
+    :ivar last_clause: the ``Headline.clause`` of that incident; ``since_ms`` is then its end.
     """
 
     severity: str | None
@@ -384,11 +386,12 @@ class Summary:
     since_ms: int = 0
     at_ms: int | None = None
     last_incident: str | None = None
+    last_clause: str = ""
 
     def as_of(self, at_ms: int) -> "Summary":
         """Return the summary as it reads at an instant."""
         age = duration_text(at_ms - self.since_ms)
-        return replace(self, also=self.also.replace(AGE, age), since_ms=0)
+        return replace(self, also=self.also.replace(AGE, age), since_ms=0, last_clause="")
 
     def fields(self) -> dict[str, Any]:
         """Return the fields that clients receive."""

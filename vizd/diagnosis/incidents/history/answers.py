@@ -146,10 +146,11 @@ def _answered(summary: Summary, at_ms: int, incidents: Iterable[Incident]) -> Su
     A file has the summaries, but not the incidents, of other times.
     """
     unmerged = (incident for incident in incidents if incident.part_of is None)
-    if summary.last_incident is None:
-        last_id = id_from_sentence(summary, unmerged)
+    if summary.last_clause:
+        last = (summary.last_clause, summary.since_ms)
+        last_id = next((each.id for each in unmerged if (each.headline.clause, each.headline.ended_ms) == last), None)
     else:
-        last_id = next((incident.id for incident in unmerged if incident.id == summary.last_incident), None)
+        last_id = id_from_sentence(summary, unmerged)
     return replace(summary.as_of(at_ms), last_incident=last_id)
 
 

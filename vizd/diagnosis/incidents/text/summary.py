@@ -64,7 +64,10 @@ def summarize(cluster: Cluster, topics: Sequence[Topic], last: Incident | None) 
     if last is None:
         return _overview(cluster)
     return replace(
-        _overview(cluster), also=_last_incident_text(last), since_ms=last.headline.ended_ms or 0, last_incident=last.id
+        _overview(cluster),
+        also=_last_incident_text(last),
+        since_ms=last.headline.ended_ms or 0,
+        last_clause=last.headline.clause,
     )
 
 
