@@ -214,6 +214,14 @@ class StakeTests(ScheduleCase):
         self.assertEqual(notice.advice, ["What to do: Start node 2."])
         self.assertNotIn("node 3", " ".join(notice.lines))
 
+    def test_a_late_stop_is_news_unless_nodes_are_still_returning(self) -> None:
+        for still_away, expected in ((3,), []), ((), ["failure"]):
+            self.start()
+            at_risk = replace(opened("x"), impact=Impact(at_risk_now=2), headline=Headline(away_nodes=(2, 3)))
+            self.assertEqual(self.kinds(30, at_risk), ["failure"])
+            stopped = replace(opened("x", stopped=2), headline=Headline(away_nodes=still_away))
+            self.assertEqual(self.kinds(10, stopped), expected)
+
     def test_a_dip_of_the_verdicts_is_no_news_and_a_stop_after_a_short_recovery_only_if_it_is_long(self) -> None:
         self.tick(opened("x", stopped=12))
         self.assertEqual(self.kinds(2, opened("x")) + self.kinds(20, opened("x", stopped=12)), [])

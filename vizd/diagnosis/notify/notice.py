@@ -94,7 +94,7 @@ class Notice(msgspec.Struct):
     :ivar planned_work: decides whether the silences for nodes cover it.
     :ivar slow_flushes: decides whether an overdue flush counts for ``may_have_lost_data``.
     :ivar is_silenced: the whole cluster was silenced at the last tick, also if that was before a restart.
-    :ivar is_about_writes: its text says that writes have stopped.
+    :ivar has_stall: the writes of one of its engines stall.
     :ivar away_nodes: those of the newest version of the incident.
     :ivar failed_nodes: these, and the nodes that have a critical problem or are on a side of a partition.
     :ivar acknowledgement: that of the newest version of the incident. It stops the reminders.
@@ -129,7 +129,7 @@ class Notice(msgspec.Struct):
     planned_work: PlannedWork = msgspec.field(default_factory=PlannedWork)
     slow_flushes: SlowFlushes = msgspec.field(default_factory=SlowFlushes)
     is_silenced: bool = False
-    is_about_writes: bool = False
+    has_stall: bool = False
     away_nodes: frozenset[int] = frozenset()
     failed_nodes: frozenset[int] = frozenset()
     acknowledgement: Acknowledgement | None = None
@@ -213,8 +213,8 @@ class Notice(msgspec.Struct):
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
         is_dated = bool(headline.newest_stop_ms and log_ms)
         self.outage.newest_stop_s = now_s - (log_ms - headline.newest_stop_ms) / 1_000 if is_dated else None
-        has_stall = any(each.delays_engine and each.severity == "critical" for each in headline.current_problems or ())
-        self.is_about_writes = bool(shards) or has_stall
+        problems = headline.current_problems or ()
+        self.has_stall = any(problem.delays_engine and problem.severity == "critical" for problem in problems)
         self._follow_failures(incident)
         self.acknowledgement = incident.acknowledgement
         self.title = incident.title
@@ -286,7 +286,8 @@ class Notice(msgspec.Struct):
         away_nodes = frozenset(headline.away_nodes or ())
         troubled_nodes = {problem.node for problem in headline.critical_problems or () if problem.node is not None}
         failed_nodes = away_nodes.union(troubled_nodes, *incident.sides)
-        if failed_nodes - self.failed_nodes or away_nodes - self.away_nodes:
+        # A shard that stops for long although all nodes are back has a fault of its own.
+        if not away_nodes or failed_nodes - self.failed_nodes or away_nodes - self.away_nodes:
             self.outage.is_mending = False
         elif self.away_nodes - away_nodes:
             self.outage.is_mending = True

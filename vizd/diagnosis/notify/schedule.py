@@ -364,7 +364,7 @@ class Schedule:
 
     def _release(self, notice: Notice) -> None:
         notice.held_s = None
-        notice.outage.note_page(self.now_s, is_about_writes=notice.is_about_writes)
+        notice.outage.note_page(self.now_s, is_about_stall=notice.has_stall)
         self._note_change()
 
     def _advance_planned_work(self, notice: Notice, incident: Incident) -> None:

@@ -35,7 +35,7 @@ _LONG_STOP_S = 16
 """A stop is news after this time, even if writes never counted as back before it. Its start is known only within some
 seconds, and one of 20 s must be reported while it lasts."""
 _EVIDENCE_S = 15
-"""The verdicts of all shards that one fault has stopped follow its page within this time."""
+"""The verdicts of all shards that one stall has stopped follow its page within this time."""
 _LATE_STOP_S = 20
 """Shards that were reported as at risk page again if they stop for certain this long after that page, or later."""
 
@@ -115,10 +115,10 @@ class Outage(msgspec.Struct):
     :ivar certain_s: since when a shard is known to take no writes, and not only at risk; ``None`` if none is.
     :ivar paged_s: when the last bad news about the incident went out.
     :ivar is_only_risk: so far, receivers are told only that shards are at risk.
-    :ivar is_mending: a node has returned since ``paged_s``, and nothing has failed since that.
+    :ivar is_mending: a node has returned since ``paged_s``, nothing has failed since that, and others are still away.
     :ivar newest_stop_s: when the last of the ``current`` shards came into trouble; ``None`` if that is not known.
     :ivar late_shards: the part of ``shards`` that no message has counted, see ``take_late_verdicts``.
-    :ivar is_page_about_writes: the page at ``paged_s`` has said that writes have stopped.
+    :ivar is_page_about_stall: the page at ``paged_s`` has said that the writes of an engine stall.
     """
 
     shards: int = 0
@@ -136,7 +136,7 @@ class Outage(msgspec.Struct):
     is_mending: bool = False
     newest_stop_s: float | None = None
     late_shards: int = 0
-    is_page_about_writes: bool = False
+    is_page_about_stall: bool = False
 
     @property
     def has_halved(self) -> bool:
@@ -168,12 +168,16 @@ class Outage(msgspec.Struct):
             self.certain_s = now_s
 
     def precedes_page(self, paged: "Outage") -> bool:
-        """Return whether all these shards had stopped before the last page of an outage, and that was about writes."""
-        return paged.is_page_about_writes and self.newest_stop_s is not None and self.newest_stop_s < paged.paged_s
+        """Return whether all these shards had stopped before the last page of an outage."""
+        return self.newest_stop_s is not None and self.newest_stop_s < paged.paged_s
 
     def take_late_verdicts(self, now_s: float) -> None:
-        """Raise ``shards`` without an alert if the fault of a recent page only turns out to have stopped more."""
-        if self.current > self.shards and self.precedes_page(self) and now_s - self.paged_s <= _EVIDENCE_S:
+        """Raise ``shards`` without an alert if the stall of a recent page only turns out to have stopped more.
+
+        For other faults, the further shards can show another cause, and bring other advice.
+        """
+        follows_page = self.is_page_about_stall and now_s - self.paged_s <= _EVIDENCE_S
+        if follows_page and self.current > self.shards and self.precedes_page(self):
             self.is_only_risk |= not self.shards
             self.late_shards += self.current - self.shards
             self.shards = self.current
@@ -212,11 +216,11 @@ class Outage(msgspec.Struct):
         self.paged_s = now_s
         return True
 
-    def note_page(self, now_s: float, *, is_about_writes: bool) -> None:
+    def note_page(self, now_s: float, *, is_about_stall: bool) -> None:
         """Note that bad news goes out. Its text says whether shards have stopped."""
         self.paged_s = now_s
         self.late_shards = 0
-        self.is_page_about_writes = is_about_writes
+        self.is_page_about_stall = is_about_stall
         self.is_mending = False
         self.is_only_risk = self.is_only_risk and self.certain_s is None
 
