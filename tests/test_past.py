@@ -130,7 +130,7 @@ class LimitTests(SynchronousTestCase):
 
     def test_closed_findings(self) -> None:
         self.patch(FindingStore, "MAX_CLOSED", 1)
-        self.check("insight?unused")
+        self.check("insight?_unused")
 
     def test_a_keyframe_of_release_1_0_is_complete_after_the_last_change_that_it_has_dropped(self) -> None:
         self.patch(StatusHistory, "SEGMENT_CHANGES", 1)
