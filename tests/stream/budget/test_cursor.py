@@ -417,7 +417,7 @@ class PositionTests(BudgetCursorCase):
     def test_the_stream_has_the_whole_budget_again_after_the_state(self) -> None:
         self.window(*heats(range(60)))
         client = self.client(100, state=StateRequest.NEWEST)
-        stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms)
+        stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms, sends_provisional=True)
         self.assertEqual(stream.budget.reserved_share_count, 1)
         self.silence(20, client)
         self.assertEqual(stream.budget.reserved_share_count, 0)
@@ -426,7 +426,7 @@ class PositionTests(BudgetCursorCase):
         self.patch(stream_budget, "MIN_BATCH_BYTES", 500)
         self.window(*heats(range(900)))
         ours, theirs = self.client(100, state=StateRequest.NEWEST), self.client(100)
-        stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms)
+        stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms, sends_provisional=True)
         ours.session.close()
         theirs.session.close()
         self.assertEqual((stream.budget.reserved_share_count, stream.reader_count, len(self.streams)), (0, 0, 0))
