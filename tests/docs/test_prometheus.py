@@ -67,7 +67,7 @@ class Alerts(SynchronousTestCase):
 
     def assert_recipe_silences(self, alert: str, series: dict[str, str], label: str) -> None:
         """Assert that with the recipe for planned work, an alert fires only where ``label`` is ``other``."""
-        [recipe] = re.findall(r"`([^`]*silence_remaining_seconds[^`]*)`", (DOCS / "howto/on-call.md").read_text())
+        [recipe] = re.findall(r"`([^`]*silence_remaining_seconds[^`]*)`", (DOCS / "howto/planned-work.md").read_text())
         rules = {
             rule["alert"]: rule for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]
         }
