@@ -39,7 +39,7 @@ class _Packed(msgspec.Struct, array_like=True):
 
     :ivar facet_indexes: for each event, the index of its facet in ``facets``.
     :ivar text: the JSON of all events, separated by commas.
-    :ivar silences: only in entries of 2.0.0 and earlier: their marks about silences, which are not among ``marks``.
+    :ivar silences: the marks about silences. Among ``marks``, the first versions would take them for refused processes.
     :ivar requests: the encoded requests of operators.
     """
 
@@ -109,10 +109,11 @@ def pack_draft(draft: WindowDraft) -> bytes:
     # The lookups also fill ``table.facets``.
     facet_indexes = [table[facet] for facet in draft.facets]
     content = _Packed(
-        marks=list(draft.marks),
+        marks=[mark for mark in draft.marks if mark.silence is None],
         facets=[facet.to_row() for facet in table.facets],
         facet_indexes=facet_indexes,
         text=b",".join(draft.fragments),
+        silences=[mark.silence for mark in draft.marks if mark.silence is not None],
         requests=encode_requests(draft.requests),
     )
     counts = count_by_type(Counter(draft.facets).items())
