@@ -111,6 +111,7 @@ def _impact_of(record: Record) -> Impact:
     return Impact(
         shards=len(record.stopped_shards),
         no_writes_ms=record.no_writes_ms,
+        outage_ms=record.no_writes_ms,
         may_have_lost_data=any(RULES_BY_NAME[rule].traits.may_lose_data for rule in record.rules),
         outages=tuple(record.outages),
     )
