@@ -14,7 +14,7 @@ import msgspec
 from vizd.diagnosis.incidents.history.versions import History
 from vizd.diagnosis.incidents.incident import Headline, Impact, Incident
 from vizd.diagnosis.incidents.keyframe import IncidentsHeader, StoredIncidents
-from vizd.diagnosis.incidents.spans import join_spans
+from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absences import Absences
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, case_key_of, nodes_of
@@ -104,6 +104,7 @@ def _new_record(incident: Incident, old_record: _OldRecord | None, now_ms: int) 
     # The longest outage of a shard stands for the time without writes. While one lasts, the new record counts it.
     if outages and all(problem.to_ms for problem in outages):
         record.no_writes_ms = max((problem.to_ms or 0) - problem.from_ms for problem in outages)
+        record.time_in_outage = Stopwatch(record.no_writes_ms)
     return record
 
 
