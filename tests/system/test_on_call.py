@@ -132,7 +132,7 @@ class NightTests(OnCallCase):
         active_id, _ = re.findall(r"\[(\w+)\]", self.run_as(daemon, "viewer", "silence", "list"))
         self.run_as(daemon, "bo", "silence", "off", active_id)
         self.assertEqual(self.run_as(daemon, "ana", "forget", "db-2"), "db-2 (number 2) is forgotten\n")
-        self.assertIn("will be silenced by Ana", self.run_as(daemon, "bo", "silence", "off", "--all"))
+        self.assertIn("the whole cluster by Ana", self.run_as(daemon, "bo", "silence", "off", "--all"))
         self.assertEqual(self.read(daemon, "/api/silences")["silences"], [])
 
         actions = [(each["kind"], each["by"]) for each in self.read(daemon, path)["incident"]["actions"]]
