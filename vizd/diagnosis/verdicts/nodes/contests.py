@@ -89,7 +89,7 @@ class Contests:
         if member is None or member.name in (None, refused.name) or member.incarnation is None or member.has_left:
             return
         owner = PublisherId(refused.node, member.name or "", member.incarnation)
-        if not (_is_node_itself(owner) and _is_node_itself(refused)):
+        if not (owner.is_node_itself and refused.is_node_itself):
             return
         rivals_ms = dict(contest.rivals_ms) if contest is not None and contest.owner.name == owner.name else {}
         if len(rivals_ms) < _MAX_RIVALS:
@@ -115,14 +115,14 @@ class Contests:
 
     def _process_connect(self, publisher: PublisherId, contest: Contest) -> None:
         node = publisher.node
-        is_rival = publisher.name in contest.rivals_ms and _is_node_itself(publisher)
+        is_rival = publisher.name in contest.rivals_ms and publisher.is_node_itself
         if is_rival:
             if not contest.is_displaced:
                 planned_ms = self._time.now_ms if self._is_silenced(node) else 0
                 self.by_node[node] = replace(contest, is_displaced=True, planned_ms=planned_ms)
         elif contest.is_accepted:
             self.end(node)
-        elif not _is_node_itself(publisher):
+        elif not publisher.is_node_itself:
             # A watcher reports on the node from now on, so the other rules apply again.
             self.by_node[node] = replace(contest, is_displaced=False, planned_ms=0)
         elif publisher.name == contest.owner.name:
@@ -156,8 +156,3 @@ class Contests:
                 self.end(node)
             elif 0 < contest.runs_until_ms <= now_ms:
                 self.by_node[node] = replace(contest, runs_until_ms=0)
-
-
-def _is_node_itself(publisher: PublisherId) -> bool:
-    """Return whether a publisher is neither simulated nor a watcher."""
-    return publisher.is_real_node and not publisher.is_of_watcher
