@@ -20,9 +20,6 @@ from vizd.util.certificate_expiry import Expiry
 
 __all__ = ["CertificateSource", "LogSource", "ReportedFolds", "StalenessSource", "resume_alarm"]
 
-_UNDECIDED_MS = 9_000
-"""Swim and elections decide a doubt about a shard within this time, if they ever do."""
-
 
 class ReportedFolds(Protocol):
     """Those folds of a daemon that notifications depend on."""
@@ -61,7 +58,7 @@ class LogSource:
         return Situation(
             count_unrecovered=cluster.statuses.count_unrecovered,
             find_troubled=cluster.shards.find_troubled,
-            count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
+            count_threatened=cluster.shards.count_threatened,
             failing_nodes=frozenset(cluster.client_writes.failing),
             log_ms=cluster.time.now_ms,
             log_seq=cluster.time.position.seq,

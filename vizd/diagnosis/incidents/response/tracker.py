@@ -14,9 +14,6 @@ from vizd.state.silences import Silence, Silences
 
 __all__ = ["ResponseTracker"]
 
-_UNDECIDED_MS = 9_000
-"""Swim and elections decide a doubt about a shard within this time, if they ever do."""
-
 
 class ResponseTracker:
     """Keeps ``Record.response`` up to date. The caller makes the new versions.
@@ -67,7 +64,7 @@ class ResponseTracker:
         response = record.response
         now_ms = self._time.now_ms
         if isinstance(request, Acknowledge):
-            threatened_shards = self._cluster.shards.count_threatened(_UNDECIDED_MS)
+            threatened_shards = self._cluster.shards.count_threatened()
             response.extent.accept(self._descriptions.incident(record), now_ms, threatened_shards)
             response.acknowledgement = Acknowledgement(request.by, now_ms, now_ms + request.duration_ms, request.note)
             self.results[request.id] = response.acknowledgement

@@ -33,6 +33,8 @@ _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
 _NEW_GROUP_CHECK_MS = 5_000
 """A new group that may count a moved replica is examined at this interval."""
+_UNDECIDED_MS = 9_000
+"""Swim and elections decide a doubt about a shard within this time, if they ever do."""
 _UNDECIDED = ("electing", "leader-unseen", "majority-unseen", "quiet")
 """The values of ``writes_reason`` that a shard has in the first seconds of an outage."""
 _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
@@ -123,13 +125,13 @@ class Shards:
         """Return whether writes to a node are expected to fail, because a shard lacks a leader or a majority."""
         return self._statuses.has_trouble(self.of_node(node), counts_failing=False)
 
-    def count_threatened(self, within_ms: int) -> int:
-        """Return how many shards take no writes, are at risk, or have come into doubt in the last ``within_ms``."""
+    def count_threatened(self) -> int:
+        """Return how many shards take no writes, are at risk, or have come into doubt within ``_UNDECIDED_MS``."""
         now_ms = self._time.now_ms
         due_ms = self._store.index.due_ms
         count = 0
         for number, status in self._statuses.shards.items():
-            is_new_doubt = status.writes_reason in _UNDECIDED and now_ms - status.changed_ms <= within_ms
+            is_new_doubt = status.writes_reason in _UNDECIDED and now_ms - status.changed_ms <= _UNDECIDED_MS
             # Without a possible majority, a shard is unknown only if an election or a write has decided the doubt.
             is_new_doubt = is_new_doubt and self.quorums.of(self.evidence[number]).is_possible
             # A finding about one of its engines changes its verdict only in the next window.
