@@ -16,8 +16,17 @@ from vizd.cli.running import exit_with_error
 from vizd.cli.times import UNITS_MS, AmbiguousUnit, parse_duration_ms
 from vizd.client.actions import ActionClient
 from vizd.client.errors import DaemonError
+from vizd.util.printable import escape_unprintable
 
-__all__ = ["OFF", "check_texts", "exit_on_errors", "parse_action_duration", "require_operator", "uses_http"]
+__all__ = [
+    "OFF",
+    "check_texts",
+    "exit_on_errors",
+    "parse_action_duration",
+    "print_line",
+    "require_operator",
+    "uses_http",
+]
 
 OFF = "off"
 """In place of the first argument, this word ends what the command starts."""
@@ -98,6 +107,11 @@ def check_texts(names: str, *texts: str) -> None:
         "".join(texts).encode()
     except UnicodeError:
         exit_with_error(f"{names} is not valid text in the encoding of this terminal")
+
+
+def print_line(line: str) -> None:
+    """Print a line that can contain names and notes."""
+    click.echo(escape_unprintable(line))
 
 
 @contextmanager

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import click
 
-from vizd.cli.acting import OFF, check_texts, parse_action_duration, require_operator
+from vizd.cli.acting import OFF, check_texts, parse_action_duration, print_line, require_operator
 from vizd.cli.action_text import acknowledgement_text
 from vizd.cli.incident_text import title_line
 from vizd.cli.lookup import daemon_now_ms
@@ -60,11 +60,11 @@ async def _acknowledge(options: CommonOptions, incident_id: str | None, note: st
     if options.is_json:
         Output(is_json=True).print_json({"incident": incident_id, **acknowledgement})
         return
-    _print(acknowledgement_text(acknowledgement, f"Incident {incident_id}"))
+    print_line(acknowledgement_text(acknowledgement, f"Incident {incident_id}"))
     for incident in incidents:
         if incident["id"] == incident_id and incident["acknowledgement"]:
-            _print(f"This replaces: {acknowledgement_text(incident['acknowledgement'])}")
-    _print(_ABOUT_PAGERS)
+            print_line(f"This replaces: {acknowledgement_text(incident['acknowledgement'])}")
+    print_line(_ABOUT_PAGERS)
 
 
 async def _withdraw(options: CommonOptions, incident_id: str | None) -> None:
@@ -79,7 +79,7 @@ async def _withdraw(options: CommonOptions, incident_id: str | None) -> None:
     if options.is_json:
         Output(is_json=True).print_json({"incident": incident_id, **withdrawn})
     else:
-        _print(f"The acknowledgement of {withdrawn['by']} for incident {incident_id} is withdrawn.")
+        print_line(f"The acknowledgement of {withdrawn['by']} for incident {incident_id} is withdrawn.")
 
 
 async def _only_id(api: Api, incidents: Sequence[Incident], state: str) -> str:
@@ -96,7 +96,3 @@ async def _only_id(api: Api, incidents: Sequence[Incident], state: str) -> str:
     for incident in incidents:
         click.echo(escape_unprintable(title_line(incident, now_ms)), err=True)
     raise DaemonError(f"{len(incidents)} incidents are {state}: give the id of one, which ends its line")
-
-
-def _print(line: str) -> None:
-    click.echo(escape_unprintable(line))

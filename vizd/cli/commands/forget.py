@@ -4,7 +4,7 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.acting import check_texts, exit_on_errors, uses_http
+from vizd.cli.acting import check_texts, exit_on_errors, print_line, uses_http
 from vizd.cli.grpc_options import (
     OperatorAccess,
     operator_access,
@@ -16,7 +16,6 @@ from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.client.actions import ActionClient, ForgottenNode
-from vizd.util.printable import escape_unprintable
 
 __all__ = ["forget"]
 
@@ -50,7 +49,7 @@ def forget(
     if options.is_json:
         Output(is_json=True).print_json(forgotten)
     else:
-        click.echo(escape_unprintable(f"{forgotten['label']} (number {forgotten['node']}) is forgotten"))
+        print_line(f"{forgotten['label']} (number {forgotten['node']}) is forgotten")
 
 
 async def _forget_by_http(options: CommonOptions, node: str) -> ForgottenNode:

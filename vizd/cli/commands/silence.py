@@ -8,7 +8,15 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.acting import OFF, check_texts, exit_on_errors, parse_action_duration, require_operator, uses_http
+from vizd.cli.acting import (
+    OFF,
+    check_texts,
+    exit_on_errors,
+    parse_action_duration,
+    print_line,
+    require_operator,
+    uses_http,
+)
 from vizd.cli.action_text import ended_silence_text, listed_silence_text, silence_text
 from vizd.cli.grpc_options import (
     OperatorAccess,
@@ -26,7 +34,6 @@ from vizd.client.actions import ActionClient
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import Silence
 from vizd.events.selection import split_list
-from vizd.util.printable import escape_unprintable
 
 __all__ = ["silence"]
 
@@ -103,10 +110,6 @@ def _refuse_grpc(what: str) -> None:
         raise click.UsageError(f"{what} needs a daemon with --operator-token-file, and --url instead of --grpc")
 
 
-def _print(line: str) -> None:
-    click.echo(escape_unprintable(line))
-
-
 async def _print_list(options: CommonOptions) -> None:
     async with options.api() as api:
         answer = await ActionClient(api).silences()
@@ -116,7 +119,7 @@ async def _print_list(options: CommonOptions) -> None:
         if output.is_json:
             output.print_json(each)
         else:
-            _print(listed_silence_text(each, answer["at_ms"]))
+            print_line(listed_silence_text(each, answer["at_ms"]))
     if not answer["silences"]:
         output.print_message("no silences")
 
@@ -156,9 +159,9 @@ async def _begin_by_http(options: CommonOptions, request: _Request) -> None:
     if now_ms is None or begun["from_ms"] != from_ms:
         # It has started when it was stored.
         now_ms = begun["from_ms"]
-    _print(listed_silence_text(begun, now_ms))
+    print_line(listed_silence_text(begun, now_ms))
     if "replaced" in begun:
-        _print(f"This replaces: {listed_silence_text(begun['replaced'], now_ms)}")
+        print_line(f"This replaces: {listed_silence_text(begun['replaced'], now_ms)}")
 
 
 def _begin_by_grpc(options: CommonOptions, access: OperatorAccess, request: _Request) -> None:
@@ -182,7 +185,7 @@ def _begin_by_grpc(options: CommonOptions, access: OperatorAccess, request: _Req
     if options.is_json:
         Output(is_json=True).print_json(fields)
     else:
-        _print(silence_text(fields))
+        print_line(silence_text(fields))
 
 
 # Ending.
@@ -204,7 +207,7 @@ def _end(
     if options.is_json:
         Output(is_json=True).print_json({"ended": count})
     else:
-        _print(_ended_text(count) if count else "There was no silence.")
+        print_line(_ended_text(count) if count else "There was no silence.")
 
 
 async def _end_by_http(options: CommonOptions, silence_id: str | None, ends_all: bool) -> None:
@@ -226,13 +229,13 @@ async def _end_by_http(options: CommonOptions, silence_id: str | None, ends_all:
         Output(is_json=True).print_json({"ended": len(ended), "silences": staying})
         return
     if ended:
-        _print(_ended_text(len(ended)))
+        print_line(_ended_text(len(ended)))
     else:
-        _print("You had no active silence." if staying else "There was no silence.")
+        print_line("You had no active silence." if staying else "There was no silence.")
     for each in ended:
-        _print(f"Ended: {ended_silence_text(each)}")
+        print_line(f"Ended: {ended_silence_text(each)}")
     for each in staying:
-        _print(f"Stays: {listed_silence_text(each, now_ms)}")
+        print_line(f"Stays: {listed_silence_text(each, now_ms)}")
 
 
 def _is_own_and_active(each: Silence, name: str, now_ms: int) -> bool:
