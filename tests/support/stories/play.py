@@ -8,11 +8,12 @@ from random import Random
 from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import Clock
 
+from tests.support.notifications import FakeReceiver
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.node_process import MANY_EVENTS
 from tests.support.stories.operators import Operators
 from tests.support.stories.outcome import Outcome, Stop
-from tests.support.stories.receivers import CHAT, PAGER, Receiver, Receivers
+from tests.support.stories.receivers import CHAT, PAGER, Receivers
 from tests.support.stories.story import (
     FLUSHES_APART_S,
     REMINDER_S,
@@ -48,12 +49,12 @@ _MAX_CALM_S = 800
 """If an incident stays open, a story ends after this time."""
 
 
-def play(story: Story, receivers: Sequence[Receiver] = (PAGER, CHAT)) -> Outcome:
+def play(story: Story, receivers: Sequence[FakeReceiver] = (PAGER, CHAT)) -> Outcome:
     return _Player(story, receivers).play()
 
 
 class _Player(Simulation):
-    def __init__(self, story: Story, receivers: Sequence[Receiver]) -> None:
+    def __init__(self, story: Story, receivers: Sequence[FakeReceiver]) -> None:
         rate = _EVENTS_PER_SHARD * story.shards
         super().__init__("healthy", rate, tick_ms=_TICK_MS, seed=story.seed, nodes=story.nodes, shards=story.shards)
         self._story = story

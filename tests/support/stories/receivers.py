@@ -1,27 +1,15 @@
 """A pager and a chat that always work, and write what they get into an ``Outcome``."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 
+from tests.support.notifications import FakeReceiver
 from tests.support.sim.daemon import START_MS
 from tests.support.stories.outcome import Outcome, Ring, Told
 from vizd.diagnosis.notify.attempt import Attempt
 from vizd.diagnosis.notify.message import Message
 
-
-@dataclass(frozen=True)
-class Receiver:
-    key: str
-    is_pager: bool = False
-    fixed_alert: str | None = None
-    takes_notes: bool = False
-    identity: str | None = None
-    severity: str | None = None
-    has_fixed_action: bool = False
-
-
-PAGER = Receiver("pager", is_pager=True)
-CHAT = Receiver("chat")
+PAGER = FakeReceiver("pager", is_pager=True)
+CHAT = FakeReceiver("chat")
 
 
 class Receivers:
@@ -32,7 +20,7 @@ class Receivers:
         self._now_s = now_s
         self._open: dict[str, Ring] = {}
 
-    async def send(self, receiver: Receiver, message: Message) -> Attempt:
+    async def send(self, receiver: FakeReceiver, message: Message) -> Attempt:
         incidents = tuple(map(_in_story_time, (message.routing, *message.routing["others"])))
         told = Told(self._now_s(), message.title, message.body, incidents)
         assert not (receiver.is_pager and "ACKNOWLEDGED" in told.title), "the pager gets an acknowledgement"
@@ -45,10 +33,10 @@ class Receivers:
             self._outcome.rings.append(self._open[message.alert])
         return Attempt()
 
-    def report_sent(self, receiver: Receiver) -> None:
+    def report_sent(self, receiver: FakeReceiver) -> None:
         pass
 
-    def report_dropped(self, receiver: Receiver, count: int) -> None:
+    def report_dropped(self, receiver: FakeReceiver, count: int) -> None:
         raise AssertionError(f"{count} incidents were never sent to the {receiver.key}")
 
 
