@@ -169,7 +169,10 @@ class CriticalProblem(NamedTuple):
 
 
 class CurrentProblem(NamedTuple):
-    """What notifications need to know about a problem of any severity. The fields are like those of the class above."""
+    """What notifications need to know about a problem of any severity. ``Traits`` describes the two flags.
+
+    :ivar node: as in ``CriticalProblem``.
+    """
 
     node: int | None
     severity: str
