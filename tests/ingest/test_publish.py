@@ -526,7 +526,7 @@ class Ownership(ServerTests):
         return second.ended()[0]
 
     def test_the_first_process_keeps_its_number_and_only_a_lasting_second_one_is_marked(self) -> None:
-        self.patch(second_process, "WAIT_S", 0.05)
+        self.patch(second_process, "QUIET_WAIT_S", 0.05)
         first = self.connected()
         self.assertEqual(self.refusal_of_second_process(), StatusCode.ALREADY_EXISTS)
         first.stored_through(first.send(1))
@@ -537,8 +537,24 @@ class Ownership(ServerTests):
         refused = [mark.publisher for mark in self.daemon.marks if mark.refused]
         self.assertEqual(refused, [PublisherId(1, "one", 0xB)])
 
+    def test_a_second_process_does_not_wait_for_a_silence_while_the_first_sends_heartbeats(self) -> None:
+        self.patch(second_process, "WAIT_S", 0.05)
+        self.patch(second_process, "QUIET_WAIT_S", 2 * PATIENCE_S)
+        self.patch(second_process, "CERTAIN_AFTER_S", 2 * PATIENCE_S)
+        first = self.connected()
+        second = self.node()
+        with logged() as lines:
+            second.say_hello(incarnation=0xB)
+
+            def is_refused() -> bool:
+                first.heartbeat()
+                return any("refused a node" in text for _, text in lines)
+
+            self.daemon.until(is_refused, "the second one is refused")
+        self.assertEqual(second.ended()[0], StatusCode.ALREADY_EXISTS)
+
     def test_a_new_incarnation_waits_for_the_end_of_the_old_one_and_fences_it(self) -> None:
-        self.patch(second_process, "WAIT_S", PATIENCE_S)
+        self.patch(second_process, "QUIET_WAIT_S", PATIENCE_S)
         self.patch(second_process, "CERTAIN_AFTER_S", PATIENCE_S)
         old = self.connected()
         new = self.node()
@@ -600,6 +616,14 @@ class Silence(ServerTests):
         self.daemon.server._loop.call_soon_threadsafe(time.sleep, 1.0)
         node.stored_through(node.send(1))
         self.assertEqual(self.daemon.comings_and_goings(), [True])
+
+    def test_a_new_process_is_not_refused_while_the_stream_of_a_dead_one_falls_silent(self) -> None:
+        # A refused publisher would wait up to 5 s before its next Hello.
+        self.patch(second_process, "WAIT_S", 0)
+        dead = self.connected()
+        new = self.connected(incarnation=0xB)
+        self.assertEqual(dead.ended()[0], StatusCode.ABORTED)
+        new.stored_through(new.send(1))
 
     def test_another_name_can_use_the_number_of_a_silent_node(self) -> None:
         node = self.connected()

@@ -90,9 +90,10 @@ class NodeHandover:
 
     def _check_against_log(self, publisher: PublisherId) -> None:
         """Raise a ``CallError`` if the log shows a connected publisher that this one may not replace."""
-        for other in self.connected_publishers():
-            if other.node == publisher.node:
-                check_number_is_free(publisher, other, is_fenced=self._publishers.is_fenced(publisher))
+        is_fenced = self._publishers.is_fenced(publisher)
+        for other, stored in self._publishers:
+            if other.node == publisher.node and stored.connected and not stored.fenced:
+                check_number_is_free(publisher, other, is_fenced=is_fenced, progress=stored.stored_through)
 
     @staticmethod
     def _raise_timeout(failure: Failure) -> NoReturn:

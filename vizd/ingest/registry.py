@@ -63,20 +63,32 @@ class IdentityTaken(CallError):
 
 
 class EarlierProcessRuns(IdentityTaken):
-    """An earlier process with the same number and name is connected. After a restart, that lasts only a moment."""
+    """An earlier process with the same number and name is connected. After a restart, that lasts only a moment.
+
+    :ivar progress: a number that changes while that process sends.
+    """
+
+    def __init__(self, publisher: PublisherId, progress: int) -> None:
+        details = (
+            f"another process is connected as node {publisher.node}, {publisher.name!r}, and keeps this number until"
+            " it ends or falls silent: stop one of the two, or give each node its own number"
+        )
+        super().__init__("ALREADY_EXISTS", details, publisher)
+        self.progress = progress
 
 
 class WatcherHasToWait(CallError):
     """Another stream has the number of a watcher's stream. That is normal for the watcher of a standby daemon."""
 
 
-def check_number_is_free(publisher: PublisherId, connected: PublisherId, *, is_fenced: bool) -> None:
+def check_number_is_free(publisher: PublisherId, connected: PublisherId, *, is_fenced: bool, progress: int) -> None:
     """Check that a publisher may replace the one that is connected with its node number.
 
     Each publisher replaces its own earlier stream, and a node replaces a watcher that has published for it. A simulated
     node gives way to a real one, unless it is forced. Of a forced node and a real one, the newer wins.
 
     :param is_fenced: a newer process has replaced the publisher.
+    :param progress: a number that changes while the connected one sends.
     :raises CallError: the publisher is a simulated node that has to give way.
     :raises IdentityTaken: the number is connected under another name, or by the process that has replaced this one.
     :raises EarlierProcessRuns: another process of the same node is connected.
@@ -103,12 +115,7 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId, *, is_f
     if publisher != connected and (are_real or are_simulated):
         if is_fenced:
             raise _fenced_error(publisher)
-        raise EarlierProcessRuns(
-            "ALREADY_EXISTS",
-            f"another process is connected as node {publisher.node}, {publisher.name!r}, and keeps this number until"
-            " it ends or falls silent: stop one of the two, or give each node its own number",
-            publisher,
-        )
+        raise EarlierProcessRuns(publisher, progress)
 
 
 def _fenced_error(publisher: PublisherId) -> IdentityTaken:
@@ -183,6 +190,7 @@ class Stream:
     :ivar has_node_ended: a watcher has seen the end of the node's process.
     :ivar version: ``Hello.node_version``.
     :ivar is_finished: the node has sent its last message, and only waits for the last ack.
+    :ivar messages: how many it has had, with the heartbeats.
     """
 
     known: KnownPublisher
@@ -192,6 +200,7 @@ class Stream:
     has_node_ended: bool = False
     version: str = ""
     is_finished: bool = False
+    messages: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -325,7 +334,7 @@ class Registry:
         previous = self.streams.get(publisher.node)
         is_fenced = self._is_fenced(publisher)
         if previous and not (previous.silent or previous.is_finished):
-            check_number_is_free(publisher, previous.known.publisher, is_fenced=is_fenced)
+            check_number_is_free(publisher, previous.known.publisher, is_fenced=is_fenced, progress=previous.messages)
         if is_fenced:
             raise _fenced_error(publisher)
 
@@ -462,6 +471,7 @@ class Registry:
         self.check_message(stream, first_seq, count, dropped)
         last_seq = first_seq + count - 1
         stream.next_seq = last_seq + 1
+        stream.messages += 1
         known = stream.known
         # The node has received the Welcome that requested the state.
         known.restate = False

@@ -1,8 +1,8 @@
 """Answers a process that connects while an earlier one of the same node is still connected.
 
-After a restart, the old stream usually ends within a moment. A publisher that is refused waits seconds before it tries
-again, so the answer to its first Hello waits for that end instead. Only a process that stays refused for longer than a
-dead one can seem connected is a second process, which the log records.
+After a restart, the old stream usually ends within a moment; after the death of a host, it falls silent. A publisher
+that is refused waits seconds before it tries again, so the answer to its Hello waits for either instead. Only a process
+that stays refused for longer than a dead one can seem connected is a second process, which the log records.
 """
 
 import asyncio
@@ -20,7 +20,12 @@ __all__ = ["SecondProcesses"]
 _logger = Logger("vizd.publish")
 
 WAIT_S = 3.0
-"""The longest wait of a Hello. Publishers wait 5 s for their ``Welcome``."""
+"""The longest wait for an earlier process that still sends. Publishers wait 5 s for their ``Welcome``."""
+QUIET_AFTER_S = 2.0
+"""A process that has sent nothing for two heartbeats may be dead."""
+QUIET_WAIT_S = 6.5
+"""The longest wait for such a one: its 5 s of silence, and the time to notice them. A publisher that gives up before
+tries again at once, and its next Hello waits for the rest."""
 RETRY_S = 0.02
 """The time between two attempts of a waiting Hello. It is short beside a window."""
 CERTAIN_AFTER_S = 10.0
@@ -42,6 +47,8 @@ class SecondProcesses:
         :raises CallError: the earlier process is still connected, but may be dead; or any other error of ``attempt``.
         """
         clock = asyncio.get_running_loop().time
+        progress = None
+        sending_until_s = 0.0
         while True:
             try:
                 result = await attempt()
@@ -49,8 +56,12 @@ class SecondProcesses:
                 refused_s = self._note_refusal(publisher, clock())
                 if refused_s >= CERTAIN_AFTER_S:
                     raise
+                if progress not in (None, refusal.progress):
+                    sending_until_s = clock() + QUIET_AFTER_S
+                progress = refusal.progress
+                wait_s = WAIT_S if clock() < sending_until_s else QUIET_WAIT_S
                 # A later Hello does not wait. It would take the number whenever the first process reconnects.
-                if refused_s >= WAIT_S:
+                if refused_s >= wait_s:
                     raise CallError(refusal.code, refusal.details) from None
                 await asyncio.sleep(RETRY_S)
             else:
