@@ -745,7 +745,7 @@ class TokenTests(VizctlCase):
         for arguments in ((), ("--token-file", str(wrong))):
             for command in ("stats", "tail"):
                 line = self.trouble("--url", self.url, command, *arguments)
-                self.assertIn("401", line)
+                self.assertRegex(line, "401: [a-z ]+: give vizctl a valid one in --token-file FILE")
                 self.assertNotIn("secret", line)
         self.assertIn("absent", self.trouble("--url", self.url, "stats", "--token-file", "absent"))
 

@@ -176,7 +176,8 @@ class AccessControl:
             context,
             INVALID_TOKEN,
             grpc.StatusCode.UNAUTHENTICATED,
-            "the token is missing or invalid: send a valid one in the metadata, as authorization: Bearer TOKEN",
+            "the token is missing or invalid: send a valid one in the metadata, as authorization: Bearer TOKEN, or give"
+            " it to vizctl in --publish-token-file FILE",
         )
 
     async def _check_rate(self, rates: RateLimits, context: Any) -> None:

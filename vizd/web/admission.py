@@ -198,8 +198,8 @@ class Admission:
         return Refused(
             401,
             "UNAUTHENTICATED",
-            f"{problem}: send one valid token in the header Authorization: Bearer TOKEN,"
-            " or in Vizd-Token: TOKEN if a proxy needs Authorization for its own passwords",
+            f"{problem}: give vizctl a valid one in --token-file FILE; other clients send one in the header"
+            " Authorization: Bearer TOKEN, or in Vizd-Token: TOKEN if a proxy needs Authorization for its passwords",
         )
 
     def watch_token(

@@ -92,7 +92,7 @@ class SilencesEndpoint(ApiEndpoint[DaemonParts]):
 
 class _SilenceBody(Body):
     duration_ms: int
-    nodes: list[int | str] | msgspec.UnsetType | None = msgspec.UNSET
+    nodes: list[int | str] | msgspec.UnsetType = msgspec.UNSET
     reason: str = ""
     from_ms: int | msgspec.UnsetType = msgspec.UNSET
 
