@@ -83,9 +83,13 @@ class PrivilegesTests(SynchronousTestCase):
         self.addCleanup(daemon.kill)
         daemon.wait_until(lambda: self.stats(daemon)["total_events_received"] > 0)
         daemon.wait_until((self.place / "data" / "notifications.json").exists)
-        files = list((self.place / "data").iterdir())
-        self.assertGreaterEqual(len(files), 2)
-        self.assertEqual({path.stat().st_uid for path in files}, {NOBODY})
+        owners = []
+        for path in (self.place / "data").iterdir():
+            # The daemon writes its records to temporary files, which it renames.
+            with contextlib.suppress(FileNotFoundError):
+                owners.append(path.stat().st_uid)
+        self.assertGreaterEqual(len(owners), 2)
+        self.assertEqual(set(owners), {NOBODY})
         self.assertEqual(daemon.end(), 0)
 
     def test_a_working_directory_that_the_user_cannot_enter_is_named_in_one_line(self) -> None:
