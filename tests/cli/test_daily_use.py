@@ -219,6 +219,14 @@ class OtherDaemonTests(VizctlCase):
         at_ms = json.loads(self.vizctl("--url", daemon.url, "top", "--json", "--once").stdout)["at_ms"]
         self.assertEqual(time_text(at_ms)[:10], "2023-11-14")
 
+    def test_an_answer_of_an_older_daemon_is_refused_with_the_reason(self) -> None:
+        older = {name: value for name, value in incident().items() if name not in ("acknowledgement", "actions")}
+        answers = [summary("critical") | {"incidents": [older]}]
+        for command, status in ("incidents", 1), ("status", 3):
+            daemon = ScriptedDaemon(self, state=[{"at": START_MS}], incidents=answers)
+            ended = self.vizctl("--url", daemon.url, command, status=status)
+            self.assertRegex(ended.stderr, r"vizctl: an answer lacks the field '\w+'; .* at least as new")
+
     def test_the_exit_status_of_status(self) -> None:
         well, degraded = [{"status": "ok"}], [{"status": "degraded", "reasons": ["the disk is full"]}]
         idle = summary(None)

@@ -52,13 +52,7 @@ def uses_http(options: CommonOptions) -> bool:
 
 async def _has_operators(options: CommonOptions) -> bool:
     async with options.api() as api:
-        try:
-            operator = await ActionClient(api).operator()
-        except DaemonError as error:
-            # An older daemon lacks the path.
-            if error.status == HTTPStatus.NOT_FOUND and error.code:
-                return False
-            raise
+        operator = await ActionClient(api).operator()
     return bool(operator.get("has_operators"))
 
 

@@ -33,7 +33,7 @@ def listed_silence_text(silence: Mapping[str, Any], now_ms: int) -> str:
 
 def ended_silence_text(silence: Mapping[str, Any]) -> str:
     """Return what a silence was about, without the times that no longer hold."""
-    owner = f" by {silence['by']}" if silence.get("by") else ""
+    owner = f" by {silence['by']}" if silence["by"] else ""
     subject = silence["about"] or "the whole cluster"
     return f"the silence of {subject}{owner}{_in_brackets(silence['reason'])} [{silence['id']}]"
 
@@ -53,9 +53,7 @@ def acknowledgement_texts(open_incidents: Iterable[Incident]) -> list[str]:
     incidents = list(open_incidents)
     texts = []
     for incident in incidents:
-        # An older daemon lacks the field.
-        acknowledgement = incident.get("acknowledgement")
-        if acknowledgement:
+        if acknowledgement := incident["acknowledgement"]:
             subject = f"Incident {incident['id']}" if len(incidents) > 1 else ""
             texts.append(acknowledgement_text(acknowledgement, subject))
     return texts

@@ -84,10 +84,9 @@ def is_shell_command(line: str) -> bool:
 def _labelled_details(incident: Incident) -> Iterator[tuple[str, str]]:
     """Yield the label and the text of each detail."""
     first_day = time_text(incident["from_ms"])[DATE]
-    # An older daemon sends no actions.
-    for entry in heapq.merge(incident["steps"], incident.get("actions", ()), key=itemgetter("at_ms")):
+    for entry in heapq.merge(incident["steps"], incident["actions"], key=itemgetter("at_ms")):
         yield _step_time(entry["at_ms"], first_day), entry["text"]
-    if acknowledgement := incident.get("acknowledgement"):
+    if acknowledgement := incident["acknowledgement"]:
         yield "now", acknowledgement_text(acknowledgement)
     for effect in incident["effects"]:
         yield "now", effect["text"]

@@ -10,7 +10,7 @@ from typing import Any, NoReturn, TypeVar, cast
 
 import click
 
-from vizd.client.errors import DaemonError
+from vizd.client.errors import VERSION_ADVICE, DaemonError
 from vizd.util.printable import escape_unprintable
 
 __all__ = ["INTERRUPTED", "PIPE_CLOSED", "STDOUT_FD", "exit_with_error", "run_to_end"]
@@ -40,8 +40,8 @@ def exit_with_error(text: str, status: int = 1) -> NoReturn:
 def run_to_end(work: Coroutine[Any, Any, _Result], *, is_endless: bool = False, error_status: int = 1) -> _Result:
     """Run ``work``, and return its result. After a signal or a closed pipe, exit the process without a message.
 
-    A ``DaemonError``, a ``ValueError`` or an ``OSError`` is printed, and the process exits with ``error_status``. Any
-    other exception is passed on.
+    A ``DaemonError``, ``ValueError``, ``KeyError`` or ``OSError`` is printed, and the process exits with
+    ``error_status``. Any other exception is passed on.
 
     :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error. Such a command also
         ends when the reader of its output does.
@@ -54,6 +54,9 @@ def run_to_end(work: Coroutine[Any, Any, _Result], *, is_endless: bool = False, 
         sys.stdout.flush()
     except (DaemonError, ValueError) as error:
         exit_with_error(str(error), error_status)
+    except KeyError as error:
+        # ``Api`` does not check the fields of an answer.
+        exit_with_error(f"an answer lacks the field {error}; {VERSION_ADVICE}", error_status)
     except KeyboardInterrupt:
         status = 0 if is_endless else INTERRUPTED
         sys.exit(status)

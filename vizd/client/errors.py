@@ -11,6 +11,7 @@ from http import HTTPStatus
 
 __all__ = [
     "GRPC_PORT_ADVICE",
+    "VERSION_ADVICE",
     "DaemonError",
     "failed_redirect_error",
     "from_refusal",
@@ -24,6 +25,8 @@ __all__ = [
 ]
 
 GRPC_PORT_ADVICE = "if this is the daemon's gRPC port, use its HTTP port, by default 9090"
+VERSION_ADVICE = "is this norikv-vizd, and at least as new as this client?"
+"""For an answer that has another shape than the expected one."""
 _DEFAULT_REASONS = {
     401: "the token is missing or invalid",
     403: "the daemon does not allow this host name or origin",

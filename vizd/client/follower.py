@@ -17,7 +17,7 @@ from typing import Self
 
 from vizd.client.address import Address, Token
 from vizd.client.backoff import Backoff
-from vizd.client.errors import DaemonError
+from vizd.client.errors import VERSION_ADVICE, DaemonError
 from vizd.client.messages import Disconnected, Error, FromDaemon, Message
 from vizd.client.subscription import Subscription, SubscriptionState, encode_message
 from vizd.client.websocket_connection import Connection, ConnectionEnded
@@ -178,7 +178,7 @@ class Follower(ABC):
             except ConnectionEnded as reason:
                 raise DaemonError(f"{self._address.url}: {reason}", retryable=True) from None
             except ValueError as error:
-                raise DaemonError(f"{self._address.url}: invalid message ({error}); is this norikv-vizd?") from None
+                raise DaemonError(f"{self._address.url}: invalid message ({error}); {VERSION_ADVICE}") from None
             if message is not None:
                 yield message
 

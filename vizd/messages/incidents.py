@@ -226,9 +226,8 @@ class Stale(TypedDict):
 class Silence(TypedDict):
     """A time of planned work in which no notifications are sent."""
 
-    # The daemon always sends these two. A client also accepts the silence of an older one.
-    id: NotRequired[Annotated[str, "identifies the silence"]]
-    by: NotRequired[Annotated[str | None, "the name of its owner; `null` if it was made without operators"]]
+    id: Annotated[str, "identifies the silence"]
+    by: Annotated[str | None, "the name of its owner; `null` if it was made without operators"]
     nodes: Annotated[list[U32], "the nodes that it is for; empty: the whole cluster"]
     about: Annotated[str, "these nodes as text, such as `nodes 2 and 3`; empty for the whole cluster"]
     from_ms: Annotated[Ms, "when it begins"]

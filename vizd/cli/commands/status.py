@@ -15,7 +15,7 @@ from vizd.cli.text import join_sentences
 from vizd.cli.top.model import Model
 from vizd.cli.top.verdict import Verdict, verdict_of
 from vizd.client.api import Api
-from vizd.client.errors import DaemonError
+from vizd.client.errors import VERSION_ADVICE, DaemonError
 from vizd.client.messages import Summary
 from vizd.util.printable import escape_unprintable
 
@@ -65,11 +65,11 @@ async def _read_status(options: CommonOptions) -> tuple[Verdict, Model]:
             model = await _read_model(api)
             verdict = await _read_verdict(api, model)
             return verdict, model
+    except (LookupError, TypeError, AttributeError, msgspec.ValidationError):
+        # The JSON has another shape. An uncaught exception would exit with 1, which means a warning about the cluster.
+        why = f"{options.url}: the answer is not understood; {VERSION_ADVICE}"
     except (DaemonError, ValueError) as error:
         why = str(error)
-    except (LookupError, TypeError, AttributeError):
-        # The JSON has another shape. An uncaught exception would exit with 1, which means a warning about the cluster.
-        why = f"{options.url}: the answer is not understood; is this norikv-vizd?"
     return Verdict("unknown", why), Model(has_stream=False)
 
 
@@ -110,7 +110,7 @@ def _print_status(output: Output, exit_status: ExitStatus, verdict: Verdict, mod
         acknowledgements = [
             {"incident": incident["id"], **acknowledgement}
             for incident in incidents
-            if (acknowledgement := incident.get("acknowledgement"))
+            if (acknowledgement := incident["acknowledgement"])
         ]
         if acknowledgements:
             fields["acknowledgements"] = acknowledgements
