@@ -10,10 +10,17 @@ from functools import partial
 from typing import Any
 from unittest import mock
 
+import msgspec
 from twisted.internet.task import Clock
 
 from vizd.diagnosis.incidents.incident import Headline, Impact, Incident
+from vizd.diagnosis.notify.schedule import Schedule
 from vizd.util.certificate_expiry import Expiry
+
+
+def record_of(schedule: Schedule) -> bytes:
+    """Return what the next schedule needs to continue."""
+    return msgspec.json.encode(schedule.snapshot())
 
 
 class ThreadsClock(Clock):

@@ -39,6 +39,14 @@ class Reloadable(ABC):
     def reload(self) -> None:
         """Use what the file contains now. If that is not possible, keep the previous content, and log why."""
 
+    def stamp(self) -> tuple[int, ...]:
+        """Return a value that changes when the file is written or replaced.
+
+        :raises OSError, ValueError: its status can't be read.
+        """
+        status = self.path.stat()
+        return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
+
     def problem(self) -> str | None:
         """Return a clause for ``/health`` if the file can't be used as it is now. It has no path and no secret."""
         return None

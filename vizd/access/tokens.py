@@ -13,7 +13,6 @@ address, and an attacker must not be able to lock out the others. The length of 
 
 import hashlib
 import hmac
-import os
 import re
 import secrets
 import threading
@@ -69,9 +68,6 @@ _CONSONANT_RUN = re.compile("[b-df-hj-np-tv-xz]{5}", re.IGNORECASE)
 """Matches five consonants in a row, which hardly any English word has."""
 _BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
 _LINE_ADVICE = "use a token that the command 'openssl rand -hex 32' prints, or put # before a label"
-
-_Stamp = tuple[int, ...]
-"""A value that changes when a file is written or replaced."""
 
 
 class TokenLine(NamedTuple):
@@ -160,7 +156,7 @@ class TokenFile(Reloadable):
 
     def reload(self) -> None:
         try:
-            if _stamp(self.path.stat()) != self._file_stamp:
+            if self.stamp() != self._file_stamp:
                 self._read_again()
         except (OSError, ValueError) as error:
             self._process_failed_read(error)
@@ -208,14 +204,14 @@ class TokenFile(Reloadable):
             self._logged_s = now_s
             _logger.warn("{path} {trouble}", path=self.path, trouble=problem)
 
-    def _read_file(self) -> tuple[_Stamp, _Content]:
+    def _read_file(self) -> tuple[tuple[int, ...], _Content]:
         """Return the stamp of the file, and its content.
 
         :raises ValueError: the file cannot be read.
         """
         try:
             # The status is read first, so that a change during the read is found by the next check.
-            stamp = _stamp(self.path.stat())
+            stamp = self.stamp()
         except (OSError, ValueError) as error:
             raise ValueError(f"it can't be read ({describe_read_error(error)}); {self.FILE_ADVICE}") from None
         # The tokens at the start of a file that is too long stay valid, so its size is no error here.
@@ -256,10 +252,6 @@ def header_digest(header: str | None) -> bytes:
     """Return the digest of the token in a value of ``Authorization``; an empty one if it has no token."""
     match = _BEARER.fullmatch(header or "")
     return _hash_token(match["token"]) if match else b""
-
-
-def _stamp(status: os.stat_result) -> _Stamp:
-    return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
 
 
 def _token_problem(token: str) -> str | None:

@@ -28,7 +28,7 @@ class ReceiversFile(Reloadable):
         self.option = f"--notify-file (file {file_number})" if file_number else "--notify-file"
         self._cluster_name = cluster_name
         self._file_number = file_number
-        self._first_stamp = self._stamp()
+        self._first_stamp = self._known_stamp()
         self._last_read = self._read()
         """The content, or why it could not be read."""
         self._judged = self._last_read
@@ -44,7 +44,7 @@ class ReceiversFile(Reloadable):
         if self._last_read != earlier or self._last_read == self._judged:
             return
         # A daemon that has dropped its privileges may be unable to read the file. That is no problem until it changes.
-        if isinstance(self._last_read, str) and self._stamp() == self._first_stamp:
+        if isinstance(self._last_read, str) and self._known_stamp() == self._first_stamp:
             return
         self._judged = self._last_read
         if isinstance(self._judged, str):
@@ -52,13 +52,11 @@ class ReceiversFile(Reloadable):
         else:
             self._use(self._judged)
 
-    def _stamp(self) -> tuple[int, ...] | None:
-        """Return what differs after each change of the file; ``None`` if it is not known."""
+    def _known_stamp(self) -> tuple[int, ...] | None:
         try:
-            status = self.path.stat()
+            return self.stamp()
         except (OSError, ValueError):
             return None
-        return status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
 
     def _read(self) -> bytes | str:
         try:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.notifications import FakeReceiver, ended, opened
+from tests.support.notifications import FakeReceiver, ended, opened, record_of
 from vizd.diagnosis.incidents.incident import Acknowledgement, Incident
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.receivers_file import read_receivers
@@ -50,7 +50,7 @@ class AcknowledgementTests(SynchronousTestCase):
         version = acknowledged(opened("a"), by="@ana", note="new *disk*")
         self.assertEqual(self.during(10, version), TOLD)
         self.assertEqual((self.last.kind, self.last.text.splitlines()[0]), ("info", "-ana is on it: new -disk-"))
-        self.start(self.schedule.encode(), version)
+        self.start(record_of(self.schedule), version)
         self.assertEqual(self.during(2 * REPEAT_S), {})
 
     def test_a_later_one_is_sent_too(self) -> None:

@@ -3,7 +3,7 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
-from tests.support.notifications import FakeReceiver
+from tests.support.notifications import FakeReceiver, record_of
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.inputs import Settings
@@ -48,7 +48,7 @@ class NewRulesTests(SynchronousTestCase):
             for window in cluster.windows:
                 folds.fold(window, oldest_ms=None)
         cluster.folds = folds
-        self.start(Basis(log, "new"), self.schedule.encode())
+        self.start(Basis(log, "new"), record_of(self.schedule))
         self.probe(10)
         self.schedule.finish_catch_up(list(self.source.incidents()))
         self.probe(2)

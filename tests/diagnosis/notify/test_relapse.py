@@ -12,7 +12,7 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
-from tests.support.notifications import FakeReceiver, opened
+from tests.support.notifications import FakeReceiver, opened, record_of
 from vizd.diagnosis.incidents.incident import CriticalProblem, Headline, Incident
 from vizd.diagnosis.notify import relapse
 from vizd.diagnosis.notify.inputs import Settings, Situation
@@ -98,7 +98,7 @@ class PagedCluster(ScriptedCluster):
         self.schedule.advance(self.now_ms / 1_000, replace(self._source.situation(), **self.silence))
         self.pager.receive(self.schedule)
         if self.schedule.has_changed:
-            self.stored = self.schedule.encode()
+            self.stored = record_of(self.schedule)
 
     def probe(self, seconds: int, *, every_s: int = 1) -> None:
         for _ in range(seconds // every_s):
@@ -437,7 +437,7 @@ class ClockTests(SynchronousTestCase):
         self.start(0, severity="warning")
         self.tick(0, replace(CALM, severity="warning"))
         self.tick(700, HARMED)
-        [notice] = json.loads(self.schedule.encode())["notices"].values()
+        [notice] = json.loads(record_of(self.schedule))["notices"].values()
         self.assertEqual(notice["deaths"], 0)
 
     def test_a_possible_loss_of_data_on_a_silenced_node_pages_once(self) -> None:
@@ -451,7 +451,7 @@ class ClockTests(SynchronousTestCase):
         self.start(0)
         self.tick(0, HARMED)
         self.tick(10, CALM)
-        self.start(700, HARMED, stored=self.schedule.encode())
+        self.start(700, HARMED, stored=record_of(self.schedule))
         self.assertEqual(self.tick(700, HARMED, log_ms=(START_S + 5) * 1_000), 1)
         self.assertEqual(self.tick(701, CALM, log_ms=(START_S + 701) * 1_000), 1)
         self.assertEqual(self.tick(702, HARMED, log_ms=(START_S + 702) * 1_000), 2)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
-from tests.support.notifications import FakeReceiver, ended, opened, recovered
+from tests.support.notifications import FakeReceiver, ended, opened, record_of, recovered
 from vizd.diagnosis.incidents.incident import Advice, Headline, Impact, Incident
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
@@ -34,7 +34,7 @@ class ScheduleCase(SynchronousTestCase):
         self.schedule = Schedule(settings, RECEIVERS, stored, incidents, self.now_s)
 
     def restart(self, *incidents: Incident) -> None:
-        self.start(*incidents, stored=self.schedule.encode())
+        self.start(*incidents, stored=record_of(self.schedule))
 
     def tick(self, *versions: Incident, is_sent: bool = True, retry_after_s: float = 0) -> Message | None:
         """Return the message that is due half a second later."""
@@ -337,7 +337,7 @@ class StopAfterRiskTests(ScheduleCase):
 
     def test_an_earlier_stop_does_not_even_after_a_restart(self) -> None:
         self.during(18)
-        self.schedule.encode()
+        self.schedule.has_changed = False
         self.assertEqual(self.kinds(30, opened("x", stopped=6)), [])
         self.assertTrue(self.schedule.has_changed)
         self.restart(opened("x", stopped=6))
@@ -361,7 +361,7 @@ class StopAfterRiskTests(ScheduleCase):
 
     def test_an_outage_in_a_record_without_this_fact_counts_as_told(self) -> None:
         self.during(30)
-        stored = json.loads(self.schedule.encode())
+        stored = json.loads(record_of(self.schedule))
         del stored["notices"]["x"]["outage"]["is_only_risk"]
         self.start(opened("x", stopped=6), stored=json.dumps(stored).encode())
         self.assertEqual(self.kinds(30), [])
@@ -550,7 +550,7 @@ class LostDataTests(ScheduleCase):
         self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True)], b"", [], self.now_s)
         self.message(with_loss(opened("x")))
         self.assertEqual(self.requests(with_loss(ended("x"))), [])
-        self.assertEqual((json.loads(self.schedule.encode())["notices"], self.schedule.dropped), ({}, {}))
+        self.assertEqual((json.loads(record_of(self.schedule))["notices"], self.schedule.dropped), ({}, {}))
 
     def test_a_chat_is_told_so_if_there_is_such_a_pager(self) -> None:
         self.receiver = "chat"
@@ -632,7 +632,7 @@ class LostDataTests(ScheduleCase):
 
     def test_a_record_that_does_not_name_that_alert_keeps_the_newest(self) -> None:
         older, _ = [self.message(each).alert for each in (opened("x"), with_loss(opened("x")))]
-        stored = json.loads(self.schedule.encode())
+        stored = json.loads(record_of(self.schedule))
         del stored["notices"]["x"]["knowledge"]["pager"]["loss_alerts"]
         self.start(with_loss(ended("x")), stored=json.dumps(stored).encode())
         self.assertEqual(self.requests(), [(older, True)])
@@ -703,7 +703,7 @@ class RestartTests(ScheduleCase):
 
     def test_the_time_does_not_go_back_with_the_clock(self) -> None:
         self.tick(opened("x"))
-        earlier = Schedule(SETTINGS, RECEIVERS, self.schedule.encode(), [], now_s=0)
+        earlier = Schedule(SETTINGS, RECEIVERS, record_of(self.schedule), [], now_s=0)
         self.assertEqual(earlier.now_s, self.now_s)
 
 
@@ -711,7 +711,7 @@ class EditedUrlTests(ScheduleCase):
     def start_with(self, identities: dict[str, str], *incidents: Incident) -> None:
         """Restart with a pager for each key."""
         pagers = [FakeReceiver(key, is_pager=True, identity=identity) for key, identity in identities.items()]
-        self.schedule = Schedule(SETTINGS, pagers, self.schedule.encode(), incidents, self.now_s)
+        self.schedule = Schedule(SETTINGS, pagers, record_of(self.schedule), incidents, self.now_s)
 
     def requests(self, key: str, *versions: Incident) -> list[tuple[str, bool]]:
         self.receiver = key

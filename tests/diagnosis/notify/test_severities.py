@@ -6,7 +6,7 @@ from random import Random
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.notifications import FakeReceiver, ended, opened
+from tests.support.notifications import FakeReceiver, ended, opened, record_of
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Impact, Incident
 from vizd.diagnosis.notify.inputs import Settings, Situation
@@ -116,7 +116,7 @@ class StoryTests(SeveritiesCase):
         for key in "chat", "pager":
             self.assertIsNotNone(old.take(key))
             old.finish(key, is_sent=True)
-        self.start(CHAT, PAGER, stored=old.encode())
+        self.start(CHAT, PAGER, stored=record_of(old))
         self.run_for(5)
         self.assertEqual(self.messages, {})
         self.run_for(5, ended("a"), ended_warning("disk"))

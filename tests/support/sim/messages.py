@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from tests.support.notifications import record_of
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.schedule import Schedule
@@ -37,7 +38,7 @@ class Messages:
 
     def stored(self) -> bytes:
         """Return what the next daemon needs to continue."""
-        return self._schedule.encode()
+        return record_of(self._schedule)
 
     def deliver(self, at_ms: int) -> None:
         """Send what is due. The daemon does this twice a second."""

@@ -39,7 +39,7 @@ class Schedule:
     Pass it each version of an incident with ``observe``. At each tick, call ``advance``, and then ``take`` for each
     receiver; report the result of a message with ``finish``.
 
-    :ivar has_changed: there is something new to store since the last call of ``encode``.
+    :ivar has_changed: there is something new to store. Whoever stores the ``snapshot`` resets it.
     :ivar has_pager: a receiver keeps an alert about lost data open. Set it if one of another schedule does.
     :ivar dropped: the number of incidents whose end a receiver will never learn, by its key.
     :ivar now_s: the time of the last call of ``advance``. It starts no earlier than the time of the stored state.
@@ -54,7 +54,7 @@ class Schedule:
         now_s: float,
     ) -> None:
         """
-        :param stored: the last result of ``encode``. If it is empty, incidents that have ended get no message.
+        :param stored: an encoded ``snapshot``. If it is empty, incidents that have ended get no message.
         :param incidents: the newest version of each incident, in the order of their changes.
         :raises ValueError: ``stored`` can't be read.
         """
@@ -126,11 +126,6 @@ class Schedule:
 
     def _note_change(self) -> None:
         self.has_changed = True
-
-    def encode(self) -> bytes:
-        """Return what a restart needs, and reset ``has_changed``."""
-        self.has_changed = False
-        return msgspec.json.encode(self.snapshot())
 
     def snapshot(self) -> State:
         """Return what a restart needs. It is no copy: after a change of it, call ``set_receivers``."""
