@@ -579,6 +579,15 @@ class ClusterNameTests(SharedCase):
         daemon.wait_until(lambda: self.server.ask("GET", CLUSTER_NAME).strip() == "prod")
 
 
+class ArchiveTests(SharedCase):
+    def test_the_default_directory_has_an_archive(self) -> None:
+        self.redis()
+        directory = Path(self.mktemp()).absolute()
+        daemon = self.daemon(f"--default-data-dir={directory}")
+        self.assertIsNotNone(daemon.get("/api/stats")[1].get("archive"))
+        daemon.wait_until((directory / "incidents").is_dir)
+
+
 class EvictionTests(SharedCase):
     """Redis has a policy that deletes any key."""
 
