@@ -27,20 +27,28 @@ class OperatorFileTests(SynchronousTestCase):
         return OperatorFile(self.path, {"--token-file": self.viewers})
 
     def test_a_name_is_the_rest_of_the_line_before_a_comment(self) -> None:
-        for name in ("deploy script", "Zoë O'Neil", "李 明", "علی\u200cمحمد", "team#2", "x" * 64):
+        long_word = "github-actions-deploy-production-eu1"
+        for name in (long_word, "deploy script", "Zoë O'Neil", "李 明", "علی\u200cمحمد", "team#2", "x" * 64):
             for encoding in ("utf-8", "utf-8-sig", "utf-16"):
                 file = self.read(f"# On call\r\n{ANA}\t {name}  # since May\r\n{BO} {name}\r\n", encoding)
                 names = [file.name_of(f"Bearer {token}") for token in (ANA, BO, VIEWER)]
                 self.assertEqual(names, [name, name, None])
 
+    def test_names_that_differ_only_in_their_spaces_are_one_name(self) -> None:
+        for name in ("deploy  script", "deploy\tscript", "deploy\u00a0script"):
+            self.assertEqual(self.read(f"{ANA} {name}").name_of(f"Bearer {ANA}"), "deploy script")
+
     def test_an_invalid_file_is_refused_with_its_line_and_without_a_token(self) -> None:
         for text, part in (
             (f"{ANA} # Ana", "line 1 has no name"),
             (f"Ana {ANA}", "line 1 is not a valid token"),
+            (f"Ana {ANA}", "then a space, then the name"),
+            (f"{ANA},Ana", "then a space, then the name"),
             (f"{ANA} {'x' * 65}", "at most 64"),
             (f"{ANA} A\x1b[2J", "control character '\\x1b'"),
             (f"{ANA} A\u202ena", "control character '\\u202e'"),
             (f"{ANA} {'3f9a' * 16}", "a second token"),
+            (f"{ANA} AnaZk3vQ9xW1pLr8TnB5yHs0JdC-u7Em_4aGo2iFwXc6Kq Bo", "a second token"),
             (f"{ANA} Ana\n{ANA} Bo", "line 2 repeats a token with another name"),
             (f"{VIEWER} Ana", "the file of --token-file has too"),
             ("# nobody", "no token"),

@@ -14,6 +14,8 @@ MAX_NAME_CHARACTERS = 64
 """A name is a part of one line on the page, in a chat and in ``vizctl status``."""
 
 _HEX_TOKEN = re.compile(r"[0-9a-f]{32}", re.IGNORECASE)
+_LONG_WORD = re.compile(r"[A-Za-z0-9_-]{32,}")
+_CHARACTER_CLASSES = (str.islower, str.isupper, str.isdigit)
 _REPLACEMENT = "\ufffd"
 """Stands for bytes that are not valid in the encoding of the file."""
 
@@ -25,6 +27,7 @@ class OperatorFile(TokenFile):
     """
 
     FILE_ADVICE = "use a file with a token and a name on each line, such as: 3f9a… Ana"
+    LINE_ADVICE = "write a token that 'openssl rand -hex 32' prints, then a space, then the name; or # before a label"
 
     def __init__(self, path: Path, others: Mapping[str, TokenFile] | None = None) -> None:
         """
@@ -38,13 +41,14 @@ class OperatorFile(TokenFile):
             raise ValueError(f"it {shared}")
 
     def _split_line(self, line: str) -> TokenLine:
-        token, *rest = line.split(maxsplit=1)
-        return TokenLine(token, name="".join(rest))
+        token, *words = line.split()
+        # Names that look the same must be one owner, whichever spaces an editor has put between their words.
+        return TokenLine(token, name=" ".join(words))
 
     def _name_problem(self, name: str) -> str | None:
         if not name:
             return "has no name: use the form TOKEN NAME, with the name before any #"
-        if _HEX_TOKEN.search(name):
+        if _contains_token(name):
             return "has a second token in its name, which everybody would see: put each token on a line of its own"
         if len(name) > MAX_NAME_CHARACTERS:
             return f"has a name of {len(name):,} characters: use at most {MAX_NAME_CHARACTERS}"
@@ -78,3 +82,12 @@ class OperatorFile(TokenFile):
             if not other.accepted.keys().isdisjoint(self.accepted):
                 return f"has a token that the file of {option} has too: give each operator a token of their own"
         return None
+
+
+def _contains_token(name: str) -> bool:
+    """Return whether a name has a token in hex or Base64, as after an append to a file without a last line end."""
+    return _HEX_TOKEN.search(name) is not None or any(map(_mixes_character_classes, _LONG_WORD.findall(name)))
+
+
+def _mixes_character_classes(word: str) -> bool:
+    return all(any(map(is_of_class, word)) for is_of_class in _CHARACTER_CLASSES)

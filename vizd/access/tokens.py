@@ -67,7 +67,6 @@ _VOWEL = re.compile("[aeiou]", re.IGNORECASE)
 _CONSONANT_RUN = re.compile("[b-df-hj-np-tv-xz]{5}", re.IGNORECASE)
 """Matches five consonants in a row, which hardly any English word has."""
 _BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
-_LINE_ADVICE = "use a token that the command 'openssl rand -hex 32' prints, or put # before a label"
 
 
 class TokenLine(NamedTuple):
@@ -97,6 +96,7 @@ class TokenFile(Reloadable):
     """
 
     FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
+    LINE_ADVICE = "use a token that the command 'openssl rand -hex 32' prints, or put # before a label"
 
     # A removed token has to stop working at once, as far as a person can tell. A check is a single system call.
     RELOAD_INTERVAL_S = 0.1
@@ -231,7 +231,7 @@ class TokenFile(Reloadable):
                 continue
             token, name = self._split_line(line)
             if problem := _token_problem(token):
-                errors.append(f"line {number} is not a valid token, because it {problem}; {_LINE_ADVICE}")
+                errors.append(f"line {number} is not a valid token, because it {problem}; {self.LINE_ADVICE}")
             elif problem := self._name_problem(name):
                 errors.append(f"line {number} {problem}")
             elif names.setdefault(_hash_token(token), name) != name:
