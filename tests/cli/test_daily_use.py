@@ -227,6 +227,13 @@ class OtherDaemonTests(VizctlCase):
             ended = self.vizctl("--url", daemon.url, command, status=status)
             self.assertRegex(ended.stderr, r"vizctl: an answer lacks the field '\w+'; .* at least as new")
 
+    def test_status_ends_the_sentence_about_the_daemon_because_silences_can_follow(self) -> None:
+        for warnings, status in (["the disk is full"], 1), ([], 3):
+            health = {"status": "degraded", "reasons": ["the disk is full"], "warnings": warnings}
+            daemon = ScriptedDaemon(self, incidents=[summary(None)], health=[health])
+            line = self.vizctl("status", "--url", daemon.url, status=status).stdout
+            self.assertIn("The daemon is degraded: the disk is full.", line)
+
     def test_the_exit_status_of_status(self) -> None:
         well, degraded = [{"status": "ok"}], [{"status": "degraded", "reasons": ["the disk is full"]}]
         idle = summary(None)

@@ -99,8 +99,8 @@ async def _read_verdict(api: Api, model: Model) -> Verdict:
     reasons = "; ".join(health["reasons"])
     # With only warnings, the daemon does know that the cluster is well.
     if health["reasons"] == health.get("warnings"):
-        return Verdict("warning", join_sentences(verdict.text, f"The daemon is degraded: {reasons}"))
-    return Verdict("unknown", f"The daemon is {health['status']}: {reasons}")
+        return Verdict("warning", join_sentences(verdict.text, f"The daemon is degraded: {reasons}."))
+    return Verdict("unknown", f"The daemon is {health['status']}: {reasons}.")
 
 
 def _print_status(output: Output, exit_status: ExitStatus, verdict: Verdict, model: Model) -> None:
