@@ -128,6 +128,26 @@ class OneFaultTests(StoryCase):
         outcome = self.check(story_of(Fault(Kind.CRASH, 20, {2: 40, 3: 40}), downtimes=(Span(20.5, 27.5),)))
         self.assertRegex(outcome.chat[-1].text, r"for up to 2[0-2] s")
 
+    def test_a_stall_that_begins_while_no_daemon_runs_is_not_too_short(self) -> None:
+        outcome = self.check(story_of(Fault(Kind.STALL, 20, {2: 55}, amount=1), downtimes=(Span(10, 30),)))
+        self.assertRegex(outcome.chat[-1].text, r"for up to (3[5-9]|4[0-2]) s")
+
+    def test_disks_that_hang_while_no_daemon_and_no_client_runs_are_not_too_short(self) -> None:
+        disks = Fault(Kind.HANGING_DISK, 15, {1: 45, 2: 45})
+        outcome = self.check(story_of(disks, downtimes=(Span(10, 30),), idle=(Span(5, 50),)))
+        self.assertRegex(outcome.chat[-1].text, r"for up to 3[0-9] s")
+
+    def test_a_node_that_freezes_just_after_another_was_in_no_partition(self) -> None:
+        self.check(story_of(Fault(Kind.FREEZE, 10, {2: 25}), Fault(Kind.FREEZE, 12, {1: 25}), nodes=5))
+
+    def test_a_freeze_across_a_restart_of_the_daemon_was_no_partition(self) -> None:
+        freezes = Fault(Kind.FREEZE, 10, {2: 22}), Fault(Kind.FREEZE, 18, {4: 45})
+        self.check(story_of(*freezes, nodes=5, downtimes=(Span(8, 25),)))
+
+    def test_a_crash_beside_a_hanging_disk_rings_once(self) -> None:
+        story = story_of(Fault(Kind.HANGING_DISK, 10, {1: 45}), Fault(Kind.CRASH, 25, {2: 45}), has_swim=False)
+        self.assertEqual(len(self.rings(story)), 2)
+
 
 class PlannedWorkTests(StoryCase):
     RESTARTS = (Fault(Kind.CRASH, 15, {1: 27}), Fault(Kind.CRASH, 45, {2: 57}), Fault(Kind.CRASH, 75, {3: 87}))

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from tests.support.stories.lost_pages import ABOUT_LOSS
 from tests.support.stories.outcome import Outcome, Told
-from tests.support.stories.story import OF_PROCESS, Fault, Kind, Story
+from tests.support.stories.story import OF_PROCESS, Fault, Kind, Span, Story
 
 _ENDED = OF_PROCESS - {Kind.FREEZE}
 _OF_DISK = {Kind.HANGING_DISK, Kind.SLOW_DISK, Kind.SLOW_FLUSHES}
@@ -96,6 +96,15 @@ def _wrong_impact(outcome: Outcome, told: Told) -> Iterator[str]:
 
     said_s = [60 * int(minutes or 0) + int(seconds or 0) for minutes, seconds in _DURATION.findall(told.text)]
     if said_s and incident["state"] == "ended":
-        during = [span.length_s for span in stops if span.overlaps(incident["from_s"], incident["to_s"])]
+        # An incident can date back to a leave, and so span an outage whose own incident has ended.
+        own = [span for span in stops if not _was_reported(outcome, span, before_s=told.at_s)]
+        during = [span.length_s for span in own if span.overlaps(incident["from_s"], incident["to_s"])]
         if said_s[0] < max(during, default=0) - _ROUNDING_S:
             yield f"the outage is said to have lasted {said_s[0]} s, and has lasted {max(during):g} s"
+
+
+def _was_reported(outcome: Outcome, stop: Span, before_s: float) -> bool:
+    """Return whether an earlier message has ended an incident with this stop, and said how long that was."""
+    earlier = (told for told in outcome.chat if stop.to_s <= told.at_s < before_s and _DURATION.search(told.text))
+    ended = (told.incidents[0] for told in earlier if told.incidents[0]["state"] == "ended")
+    return any(stop.overlaps(incident["from_s"], incident["to_s"]) for incident in ended)

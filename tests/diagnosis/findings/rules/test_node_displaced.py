@@ -62,6 +62,24 @@ class NodeDisplacedTests(ScriptedTests):
         self.cluster.wait(120)
         self.assertFalse(self.is_open())
 
+    def move_with_reports_before_the_connect(self, *kinds: str) -> None:
+        self.cluster.send(marks=[SilenceRequest(60_000, (3,)).to_mark()])
+        self.refuse()
+        self.cluster.close(3)
+        for kind in kinds:
+            self.cluster.wait(2)
+            self.cluster.report(kind, [3], by=[1])
+        self.cluster.wait(2)
+        self.take_over()
+
+    def test_the_cluster_may_see_the_new_process_before_it_connects(self) -> None:
+        self.move_with_reports_before_the_connect("Suspect", "Alive")
+        self.assertFalse(self.is_open())
+
+    def test_such_a_report_does_not_count_after_the_number_is_missed_again(self) -> None:
+        self.move_with_reports_before_the_connect("Alive", "Suspect")
+        self.assertTrue(self.is_open())
+
     def test_a_silence_for_another_node_accepts_nothing(self) -> None:
         self.displace_in_silence(silenced=2)
         self.cluster.report("Alive", [3], by=[1])

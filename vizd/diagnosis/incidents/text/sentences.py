@@ -131,7 +131,8 @@ def past_kind(absence: Absence) -> str:
     # It has reported others, so it was running all the time.
     if came_back and absence.has_own_reports:
         return PARTITIONED
-    was_missed_by_swim = any(map(absence.has_been, (DEAD, UNREACHABLE, SUSPECTED)))
+    # A suspicion has no milestone after a partition.
+    was_missed_by_swim = absence.kind == SUSPECTED or any(map(absence.has_been, (DEAD, UNREACHABLE, SUSPECTED)))
     # It first looked partitioned, and then sent no data either. A frozen process looks like this.
     was_silent_in_partition = absence.has_been(PARTITIONED) and absence.has_been(SILENT)
     if was_missed_by_swim or was_silent_in_partition:

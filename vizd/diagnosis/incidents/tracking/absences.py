@@ -241,7 +241,8 @@ class Absences:
         members = self._cluster.members
         reports = list(members.reports.about(node).values())
         # That it misses a node which sends no data either shows no partition.
-        reports += [report for report in members.reports.by(node).values() if members.is_talking(report.node)]
+        about_talking = (report for report in members.reports.by(node).values() if members.is_talking(report.node))
+        reports += [report for report in about_talking if not members.seems_frozen(report.node)]
         return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
 
     def _add_link(self, report: Report) -> None:
@@ -254,8 +255,9 @@ class Absences:
             if absence.end and absence.end.at_ms <= report.since_ms:
                 continue
             # A process that was frozen misses the others when it continues. That shows no partition. A late report
-            # does, because the node made it while it was silent.
-            may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_late
+            # does, if the node made it while it was silent.
+            is_from_silence = is_late and report.since_ms >= absence.since_ms
+            may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_from_silence
             if not may_have_been_frozen:
                 absence.links.add((report.reporter, report.node))
 

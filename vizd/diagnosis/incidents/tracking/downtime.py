@@ -25,6 +25,8 @@ _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
 _SUSPECTED_MS = 6_000
 """Swim suspects a node within this time of its failure."""
+_COUNTED_MS = 1_000
+"""An engine reports its counters for this time."""
 _KEPT_MS = 600_000
 """The evidence is kept for this time after the start, because a finding can close minutes after its condition."""
 
@@ -39,6 +41,7 @@ class Backlog(msgspec.Struct, array_like=True):
     :ivar missed_ms: by node, when another one first missed it after ``last_alive_ms``.
     :ivar first_election_ms: by shard.
     :ivar first_write_ms: by shard; ``last_write_ms`` too.
+    :ivar stalled_ms: by shard and node, since when most of the writes that begin in that engine do not end.
     """
 
     from_ms: int = 0
@@ -51,6 +54,7 @@ class Backlog(msgspec.Struct, array_like=True):
     first_election_ms: dict[int, int] = {}
     first_write_ms: dict[int, int] = {}
     last_write_ms: dict[int, int] = {}
+    stalled_ms: dict[int, dict[int, int]] = {}
 
     def covers(self, at_ms: int) -> bool:
         """Return whether an instant is in the downtime."""
@@ -102,8 +106,8 @@ class Downtime:
             _keep_earliest(backlog.first_event_ms, event.node, at_ms)
             if event.facet.kind.type.name == "Swim":
                 self._process_report(event, at_ms)
-            elif event.kind == "Operations" and event.data["writes_ended"]:
-                self._process_write(event, at_ms)
+            elif event.kind == "Operations":
+                self._process_operations(event, at_ms)
 
     def _process_report(self, event: Event, at_ms: int) -> None:
         """Process a Swim event. The nodes deliver their buffers in any order, so only the times of the events count."""
@@ -120,15 +124,20 @@ class Downtime:
         elif event.kind != "Leave" and at_ms >= last_alive_ms:
             _keep_earliest(backlog.missed_ms, node, at_ms)
 
-    def _process_write(self, event: Event, at_ms: int) -> None:
+    def _process_operations(self, event: Event, at_ms: int) -> None:
         backlog = self.backlog
         shard = event.shard
         member = self._cluster.members.get(event.node)
         if member is None or shard is None or shard not in self._cluster.statuses.shards:
             return
+        ended = event.data["writes_ended"]
+        if 2 * ended < event.data["writes_begun"]:
+            _keep_earliest(backlog.stalled_ms.setdefault(shard, {}), event.node, at_ms - _COUNTED_MS)
+        elif ended:
+            backlog.stalled_ms.get(shard, {}).pop(event.node, None)
         # A new process first applies the old writes of its own log.
         is_new_process = member.process_ms > backlog.from_ms
-        if is_new_process and at_ms < backlog.first_election_ms.get(shard, NEVER_MS):
+        if not ended or (is_new_process and at_ms < backlog.first_election_ms.get(shard, NEVER_MS)):
             return
         _keep_earliest(backlog.first_write_ms, shard, at_ms)
         backlog.last_write_ms[shard] = max(at_ms, backlog.last_write_ms.get(shard, 0))
@@ -175,19 +184,28 @@ class Downtime:
             return None
         return max(*lost.values(), self.backlog.last_write_ms.get(shard, 0))
 
-    def earliest_stop_ms(self, shard: int, noticed_ms: int) -> int:
+    def _may_have_stopped(self, shard: int, record: Record) -> bool:
+        """Return whether the cause of an outage that is noticed just after the start can lie in the downtime."""
+        replicas = self._cluster.statuses.shards[shard].replicas
+        if shard in self.backlog.last_write_ms or any(map(self._is_unheard, replicas)):
+            return True
+        # Rules date a failure of storage by the arrival of its events, so an older one seems to begin at the reconnect.
+        failures = (each for each in record.lasting if each.stops_replicas and each.node in replicas)
+        return any(each.from_ms <= self.backlog.to_ms + RECONNECT_MS for each in failures)
+
+    def earliest_stop_ms(self, shard: int, noticed_ms: int, record: Record) -> int:
         """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
         backlog = self.backlog
-        replicas = self._cluster.statuses.shards[shard].replicas
-        may_have_stopped = shard in backlog.last_write_ms or any(map(self._is_unheard, replicas))
         if backlog.covers(noticed_ms):
             possible_ms = noticed_ms - _SUSPECTED_MS
-        elif backlog.is_catching_up(noticed_ms) and may_have_stopped:
+        elif backlog.is_catching_up(noticed_ms) and self._may_have_stopped(shard, record):
             possible_ms = backlog.from_ms
         else:
             return noticed_ms
         written_ms = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000
-        return min(noticed_ms, max(possible_ms, backlog.from_ms, backlog.last_write_ms.get(shard, 0), written_ms))
+        stop_ms = max(possible_ms, backlog.from_ms, backlog.last_write_ms.get(shard, 0), written_ms)
+        # A few writes can still end in a stall.
+        return min(noticed_ms, stop_ms, *backlog.stalled_ms.get(shard, {}).values())
 
     # What has ended in the downtime.
 

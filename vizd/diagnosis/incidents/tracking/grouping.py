@@ -8,7 +8,7 @@ The problem joins the oldest of these, and the others are merged into that one. 
 """
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -256,7 +256,8 @@ class Groups:
             own = self.records.get(absence.incident or "")
             if absence.end is not None or (own is not None and own.severity == CRITICAL):
                 continue
-            record = self._record_about_absence_of(self._peers_in_outage(absence.node) - {absence.node})
+            peers = self._peers_in_outage(absence.node) - {absence.node}
+            record = self._record_about_absence_of(peers) or self._record_about_storage_of(peers)
             if record is None:
                 continue
             if own is None:
@@ -280,4 +281,13 @@ class Groups:
                 record = self.records[absence.incident]
                 if record.has_worst_problem:
                     return record
+        return None
+
+    def _record_about_storage_of(self, nodes: Collection[int]) -> Record | None:
+        """Return a critical incident in which the storage of one of these nodes fails."""
+        for record in self.records.values():
+            if record.severity == CRITICAL and any(
+                each.stops_replicas and each.node in nodes for each in record.lasting
+            ):
+                return record
         return None

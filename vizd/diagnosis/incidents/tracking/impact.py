@@ -68,14 +68,14 @@ def _count_whole_outage(
         causes_ms = [failures_ms[node] for node in status.replicas if node in failures_ms]
         # The shard has worked without the replicas that failed earlier.
         cause_ms = max((at_ms for at_ms in causes_ms if 0 <= noticed_ms - at_ms <= _CAUSE_MS), default=noticed_ms)
-        starts_ms.append(min(cause_ms, downtime.earliest_stop_ms(status.shard, noticed_ms)))
+        starts_ms.append(min(cause_ms, downtime.earliest_stop_ms(status.shard, noticed_ms, record)))
     record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=min(starts_ms)))
 
 
 def _failures_ms(record: Record) -> dict[int, int]:
     """Return since when each node of an incident is away, or stores no writes."""
     starts_ms = [(absence.node, absence.since_ms) for absence in record.absences if absence.end is None]
-    failures = (each for each in record.lasting if each.is_failure_of_storage or each.rule_class.stops_engine)
+    failures = (each for each in record.lasting if each.stops_replicas)
     starts_ms += [(problem.node, problem.current_from_ms) for problem in failures if problem.node is not None]
     # The earliest time of a node comes last, and so stays.
     return dict(sorted(starts_ms, reverse=True))

@@ -118,6 +118,11 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         """Whether it harms the writes of its node, and can't be the result of an outage."""
         return self.harms_writes_of_node and not self.traits.shows_outage
 
+    @property
+    def stops_replicas(self) -> bool:
+        """Whether the storage of its node, or of one of its engines, has failed."""
+        return self.is_failure_of_storage or self.rule_class.stops_engine
+
     def follow_case(self, case: Case, now_ms: int) -> None:
         """Take over what can change while its case lasts."""
         self.finding = case.finding_id

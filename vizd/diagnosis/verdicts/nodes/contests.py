@@ -21,7 +21,7 @@ _MAX_RIVALS = 8
 _RETRYING_MS = 45_000
 """A refused process that still runs gets another mark within this time: 30 s between marks, and its delay to retry."""
 _DATING_MS = 1_000
-"""An event can be dated this much earlier than a connect that has preceded it."""
+"""An event can be dated this much earlier than a mark that has preceded it."""
 
 
 class Contest(msgspec.Struct, array_like=True, frozen=True):
@@ -33,7 +33,9 @@ class Contest(msgspec.Struct, array_like=True, frozen=True):
     :ivar is_displaced: one of them has the number now.
     :ivar runs_until_ms: since then, ``owner`` itself was refused. That shows until this time that it still runs.
     :ivar planned_ms: when the rival took the number, if that was in a silence and the node was not refused since.
-    :ivar is_accepted: another member has reported the number as alive since ``planned_ms``.
+    :ivar is_accepted: the move was planned, and another member has reported the number as alive after ``owner``.
+    :ivar ended_ms: when ``owner`` last sent data, if its stream has ended.
+    :ivar alive_ms: the time of such a report that has come before the rival, unless the number was missed since.
     """
 
     owner: PublisherId
@@ -43,6 +45,8 @@ class Contest(msgspec.Struct, array_like=True, frozen=True):
     runs_until_ms: int = 0
     planned_ms: int = 0
     is_accepted: bool = False
+    ended_ms: int = 0
+    alive_ms: int = 0
 
     @property
     def is_owner_missing(self) -> bool:
@@ -107,11 +111,17 @@ class Contests:
             self._process_connect(mark.publisher, contest)
         elif is_of_owner and mark.forgets_node:
             self.end(node)
-        elif is_of_owner and mark.end == SILENT:
+        elif is_of_owner:
+            self._process_owner_end(contest, is_silent=mark.end == SILENT)
+
+    def _process_owner_end(self, contest: Contest, *, is_silent: bool) -> None:
+        rivals_ms = contest.rivals_ms
+        ended_ms = self._time.now_ms
+        if is_silent:
+            ended_ms -= SILENCE_MS
             # A replacement can be refused after the end of a host, until the daemon notices the silence.
-            last_data_ms = self._time.now_ms - SILENCE_MS
-            rivals_ms = {name: at_ms for name, at_ms in contest.rivals_ms.items() if at_ms < last_data_ms}
-            self.by_node[node] = replace(contest, rivals_ms=rivals_ms)
+            rivals_ms = {name: at_ms for name, at_ms in rivals_ms.items() if at_ms < ended_ms}
+        self.by_node[contest.owner.node] = replace(contest, rivals_ms=rivals_ms, ended_ms=contest.ended_ms or ended_ms)
 
     def _process_connect(self, publisher: PublisherId, contest: Contest) -> None:
         node = publisher.node
@@ -119,12 +129,14 @@ class Contests:
         if is_rival:
             if not contest.is_displaced:
                 planned_ms = self._time.now_ms if self._is_silenced(node) else 0
-                self.by_node[node] = replace(contest, is_displaced=True, planned_ms=planned_ms)
+                # The rival waits between its attempts to connect, so the cluster can have seen it first.
+                is_accepted = bool(planned_ms and contest.alive_ms)
+                self.by_node[node] = replace(contest, is_displaced=True, planned_ms=planned_ms, is_accepted=is_accepted)
         elif contest.is_accepted:
             self.end(node)
         elif not publisher.is_node_itself:
             # A watcher reports on the node from now on, so the other rules apply again.
-            self.by_node[node] = replace(contest, is_displaced=False, planned_ms=0)
+            self.by_node[node] = replace(contest, is_displaced=False, planned_ms=0, alive_ms=0)
         elif publisher.name == contest.owner.name:
             self.by_node[node] = Contest(publisher, contest.rivals_ms, contest.refused_ms)
         else:
@@ -141,11 +153,24 @@ class Contests:
         is_of_rival = contest.is_displaced and event.node == node and not event.is_from_replaced_process
         if event.kind == "Leave" and not is_of_rival:
             self.end(node)
-        elif event.kind == "Alive" and contest.planned_ms and at_ms >= contest.planned_ms - _DATING_MS:
-            # The nodes of another cluster see each other alive, too.
-            reporter = self.by_node.get(event.node)
-            if reporter is None or reporter.is_accepted or not reporter.is_displaced:
-                self.by_node[node] = replace(contest, is_accepted=True)
+        elif event.kind == "Alive":
+            self._process_alive(contest, event.node, at_ms)
+        elif 0 < contest.alive_ms < at_ms:
+            self.by_node[node] = replace(contest, alive_ms=0)
+
+    def _process_alive(self, contest: Contest, reporter: int, at_ms: int) -> None:
+        node = contest.owner.node
+        vacant_ms = contest.ended_ms or contest.planned_ms
+        if not vacant_ms or at_ms < vacant_ms - _DATING_MS:
+            return
+        # The nodes of another cluster see each other alive, too.
+        of_reporter = self.by_node.get(reporter)
+        if of_reporter is not None and of_reporter.is_displaced and not of_reporter.is_accepted:
+            return
+        if contest.planned_ms:
+            self.by_node[node] = replace(contest, is_accepted=True)
+        elif not contest.is_displaced and reporter != node:
+            self.by_node[node] = replace(contest, alive_ms=max(at_ms, contest.alive_ms))
 
     def process_second(self, forget_after_ms: int) -> None:
         """End what holds only for some time. A displacement that is not accepted stays."""
