@@ -115,7 +115,8 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
     for outage in _worsenings(story, outcome):
         # If the outage rings through a silence, its fault rings again when it outlasts that silence.
         unsilenced = [(fault, cause) for fault, cause in cause_by_fault if not _is_only_silenced_by_node(story, fault)]
-        recent = [cause for fault, cause in unsilenced if 0 <= outage.from_s - fault.at_s <= _TOGETHER_S]
+        stopping = [(fault, cause) for fault, cause in unsilenced if fault.kind is not Kind.LOST_WRITE]
+        recent = [cause for fault, cause in stopping if 0 <= outage.from_s - fault.at_s <= _TOGETHER_S]
         for cause in recent:
             cause.append(_Reason(outage))
         if not recent:

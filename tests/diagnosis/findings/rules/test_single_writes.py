@@ -31,6 +31,17 @@ class SingleWriteTests(SynchronousTestCase):
             self.end_writes(3)
         self.assertEqual(self.cluster.kinds(), ["failure"])
 
+    def test_only_a_burst_that_has_all_overdue_writes_is_a_recovery_at_once(self) -> None:
+        for _ in range(12):
+            self.fail_write()
+            self.cluster.wait(0.95)
+        for begun, ended, is_open in (0, 11, True), (100, 120, True), (10, 22, False):
+            counts = {"writes_begun": begun, "writes_ended": ended}
+            self.cluster.send(self.cluster.event("Lsm.Operations", 1, owner=7, node=1, **counts))
+            self.cluster.wait(0.5)
+            open_rules = {finding.rule for finding in self.cluster.folds.insight.open_findings()}
+            self.assertEqual("writes-overdue" in open_rules, is_open)
+
     def test_one_failure_among_successes_is_nothing_and_three_are_a_warning(self) -> None:
         for rules in (set(), set(), {"write-errors"}):
             self.fail_write()

@@ -25,10 +25,14 @@ _APART_MS = 8_000
 
 
 class _Overdue(NamedTuple):
-    """When an engine last reported overdue writes, and whether a write has ended since."""
+    """When an engine last reported overdue writes, and whether a write has ended since.
+
+    :ivar writes: how many it has reported so far.
+    """
 
     at_ms: int
     has_succeeded: bool
+    writes: int = 0
 
 
 class WritesOverdue(Rule):
@@ -52,8 +56,8 @@ class WritesOverdue(Rule):
         " engine has recovered."
     )
     closes_when = (
-        f"The engine recovers: a write ends, and none becomes overdue for {duration_text(_CLEAR_MS)}. Or the node"
-        " restarts, leaves or dies, or is no longer a replica of the shard."
+        "The engine recovers: its overdue writes end together; or a write ends, and none becomes overdue for"
+        f" {duration_text(_CLEAR_MS)}. Or the node restarts, leaves or dies, or is no longer a replica of the shard."
     )
     limitations = "The node has to send the [counters of its engines](../howto/connecting-a-node.md)."
     kinds = (_OVERDUE, "Lsm.Operations")
@@ -77,11 +81,25 @@ class WritesOverdue(Rule):
         if event.is_from_replaced_process or event.data.get("count") == 0:
             return
         if event.kind == "WritesOverdue":
-            self._engines.set_newest(engine, _Overdue(self.cluster.time.now_ms, has_succeeded=False))
+            earlier = self._engines[engine].writes if engine in self._engines else 0
+            writes = earlier + event.data["count"]
+            self._engines.set_newest(engine, _Overdue(self.cluster.time.now_ms, has_succeeded=False, writes=writes))
             detail = f"Writes to {self.cluster.engine_text(event)} have not ended after 5 s: they have failed, or hang."
             self.cases.report_condition(event.engine_subject, detail, witnesses=(event.node,))
-        elif engine in self._engines and event.data["writes_ended"]:
-            self._engines.set_newest(engine, self._engines[engine]._replace(has_succeeded=True))
+        elif engine in self._engines:
+            self._process_count(event, self._engines[engine])
+
+    def _process_count(self, event: Event, overdue: _Overdue) -> None:
+        begun = event.data["writes_begun"]
+        ended = event.data["writes_ended"]
+        # Some writes always end a second after they began. So only a burst shows that the overdue ones have ended.
+        has_caught_up = 0 < overdue.writes <= ended - begun and ended >= 2 * begun
+        # The engine counts as stalled for as long as the finding is open, also for a shard that it begins to lead.
+        if has_caught_up and self.cases.is_current_problem(event.engine_subject):
+            del self._engines[event.engine]
+            self.cases.end_condition(event.engine_subject)
+        elif ended:
+            self._engines.set_newest(event.engine, overdue._replace(has_succeeded=True))
 
     def process_second(self) -> None:
         cluster = self.cluster

@@ -284,10 +284,9 @@ class Groups:
         return None
 
     def _record_about_storage_of(self, nodes: Collection[int]) -> Record | None:
-        """Return a critical incident in which the storage of one of these nodes fails."""
+        """Return an incident with a critical failure of the storage of one of these nodes."""
         for record in self.records.values():
-            if record.severity == CRITICAL and any(
-                each.stops_replicas and each.node in nodes for each in record.lasting
-            ):
+            failures = (problem for problem in record.lasting if problem.stops_replicas and problem.node in nodes)
+            if any(problem.rule_class.severity == CRITICAL for problem in failures):
                 return record
         return None
