@@ -166,7 +166,7 @@ class NightTests(OnCallCase):
         self.run_as(daemon, "viewer", "export", "--incident", incident_id, file)
         report = self.vizctl("report", file).stdout
         self.assertIn("Ana silenced db-2 for 2 h (new disk).", report)
-        self.assertIn("Ana removed db-2 from the cluster.", report)
+        self.assertIn("Ana removed db-2 from the members.", report)
         archived = f"/archive/{incident_id}/api"
         daemon.wait_until(lambda: "incidents" in self.read(daemon, f"{archived}/incidents"))
         self.assertEqual(self.read(daemon, f"{archived}/incidents")["incidents"][0]["actions"][0]["by"], "Ana")

@@ -42,7 +42,7 @@ SILENT = "silent"
 INTERRUPTED = "interrupted"
 """The daemon ended the stream, stopped or died."""
 FORGOTTEN = "forgotten"
-"""An operator has removed the node from the cluster, or a daemon has removed a simulation."""
+"""An operator has removed the node from the members, or a daemon has removed a simulation."""
 UNAUTHENTICATED = "unauthenticated"
 """The mark is a ``token_refusals_mark``, and is about no publisher."""
 

@@ -225,7 +225,7 @@ class StoryTests(ResponseCase):
             publisher = self.cluster.mark(node).publisher
             self.cluster.request(ForgetNode(id=request_id(), by=None, publisher=publisher, label=f"node {node}"))
         self.cluster.wait(60)
-        self.assertEqual(self.texts(), ["An operator removed node 3 from the cluster."])
+        self.assertEqual(self.texts(), ["An operator removed node 3 from the members."])
 
     def test_a_script_that_renews_a_silence_does_not_displace_an_acknowledgement(self) -> None:
         self.cluster.request(acknowledge(self.lose_node_3().id))

@@ -115,7 +115,7 @@ class NodeDisplacedTests(ScriptedTests):
         self.cluster.wait(6)
         self.take_over()
         steps = [
-            "A second process tried to publish as db-3.",
+            "Two processes claimed the number of db-3.",
             "db-3 disconnected.",
             "Swim confirmed db-3 as dead.",
             "Another process took the number of db-3.",

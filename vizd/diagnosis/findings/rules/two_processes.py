@@ -25,7 +25,7 @@ class TwoProcesses(Rule):
     wording = Wording(
         title="two processes publish as {node}",
         ended="two processes published as {node}",
-        began="a second process tried to publish as {node}",
+        began="two processes claimed the number of {node}",
     )
     advice = Guidance(
         action=(

@@ -84,7 +84,7 @@ class ResponseTracker:
         # The node has connected again just before the request.
         if status is not None and (status.name or "") == request.publisher.name:
             return
-        text = _sentence(request.by, f"removed {request.label} from the cluster")
+        text = _sentence(request.by, f"removed {request.label} from the members")
         for record in self._groups.records.values():
             if node in self._descriptions.incident(record).nodes:
                 self._add_action(record, Action(self._time.now_ms, "forgotten", request.by, text))
