@@ -18,6 +18,7 @@ _CHECKED = (
     "return [...document.querySelectorAll('#action label:has(:checked):not(.field)')].map(each => each.innerText)"
 )
 _TYPED = "return document.querySelector('#action[open] [type=text]').value"
+_FOCUS = "return document.activeElement.id"
 
 
 @functools.cache
@@ -45,14 +46,17 @@ class ActionTests(NightCase):
     def test_two_taps_on_a_phone_acknowledge_and_a_second_browser_sees_it(self) -> None:
         colleague = self.open_as(VIEWER, scale=1.25)
         page = self.open_as(BEN, width=360, height=640)
-        button = page.shown("#acknowledge")
+        page.shown("#acknowledge")
         self.assertTrue(is_in_sight(page, "#acknowledge"))
         self.assertEqual(page.run("return scrollY"), 0)
-        button.click()
+        self.assertEqual(page.text("#responded-to"), "")
+        page.double_tap("#acknowledge", between=lambda: page.find("#action[open]"))
+        self.assertEqual(page.run(_FOCUS), "action-title")
         self.assertTrue(is_in_sight(page, SUBMIT))
         self.assertIn("own alert is not acknowledged", page.text("#action"))
-        page.shown(SUBMIT).click()
-        page.wait_for("it confirms", lambda: page.text("#notice").startswith("Acknowledged."))
+        page.run("window.clicks = 0; document.querySelector('#page').onclick = () => { clicks++ }")
+        page.double_tap(SUBMIT, between=lambda: page.text("#notice").startswith("Acknowledged."))
+        self.assertEqual(page.run("return clicks"), 0)
         self.assertTrue(is_in_sight(page, "#notice"))
         self.assertEqual(self.night.acknowledgement()["by"], BEN_NAME)
 
@@ -62,25 +66,40 @@ class ActionTests(NightCase):
         colleague.visit(f"http://127.0.0.1:{self.night.daemon.http_port}/?wall")
         colleague.wait_for("the wall has it", lambda: f"Acknowledged by {BEN_NAME}" in colleague.text("#wall footer"))
 
-    def test_acknowledge_is_on_the_first_screen_below_a_long_header(self) -> None:
-        for node in (1, 2, 3):
-            self.night.ask("/api/silences", "POST", duration_ms=HOUR_MS, nodes=[node], reason="long " * 40)
+    def test_long_silences_and_notes_leave_room_for_acknowledge_and_for_the_story(self) -> None:
+        long_text = "WWWWWWWWW " * 20
+        for node in (1, 2):
+            self.night.ask("/api/silences", "POST", duration_ms=HOUR_MS, nodes=[node], reason=long_text)
         page = self.open_as(ANA, width=360, height=640)
         page.shown("#acknowledge")
-        page.wait_for("the header fills the screen", lambda: page.box("#header")["bottom"] > 600)
+        page.wait_for("the header fills the screen", lambda: page.box("#header")["bottom"] > 570)
         self.assertTrue(is_in_sight(page, "#acknowledge"))
+
+        self.night.ask("/api/silences", "POST", duration_ms=HOUR_MS)
+        self.night.ask(f"/api/incidents/{self.night.incident_id}/acknowledgement", "POST", note=long_text)
+        page.wait_for("they are counted", lambda: "2 more silences are active" in page.part("second"))
+        self.assertIn("All notifications are silenced", page.part("second"))
+        page.resize(1024, 700)
+        page.wait_for("all is shown", lambda: page.text("#story #acknowledged") and len(page.find("#silences li")) == 3)
+        self.assertGreaterEqual(page.box("#story-body")["height"], 200)
+        page.shown("#acknowledge").click()
+        self.assertIn("becomes worse. Existing silences still apply.", page.text("#action-effect"))
 
     def test_the_keyboard_acknowledges_with_a_note_and_withdraws(self) -> None:
         page = self.open_as(ANA)
         page.shown("#acknowledge").send_keys(Keys.ENTER)
+        page.press(Keys.ESCAPE)
+        self.assertEqual(page.find("#action[open]"), [])
+        page.press(Keys.ENTER)
         self.assertEqual(violations(page), [])
         page.press("<i>new</i> disk", Keys.ENTER)
         page.wait_for("the note is text", lambda: "(<i>new</i> disk)" in page.text("#acknowledged"))
-        self.assertEqual(page.run("return document.activeElement.id"), "acknowledge")
+        self.assertEqual(page.run(_FOCUS), "acknowledge")
         self.assertEqual(violations(page), [])
         page.press(Keys.TAB, Keys.TAB, Keys.ENTER, Keys.TAB, Keys.ENTER)
         page.wait_for("the story has it", lambda: "Ana withdrew the acknowledgement" in page.text(".steps"))
         self.assertEqual((page.text("#acknowledged"), self.night.acknowledgement()), ("", None))
+        page.wait_for("the focus is not lost", lambda: page.run(_FOCUS) == "story-body")
 
     def test_a_double_tap_makes_one_silence_of_the_nodes_of_the_incident_and_end_ends_it(self) -> None:
         page = self.open_as(ANA)
@@ -139,6 +158,9 @@ class ActionTests(NightCase):
         page.shown("#acknowledge").click()
         page.press(Keys.ENTER)
         page.wait_for("it is shown", lambda: "Ana" in page.text("#acknowledged"))
+        page.press(Keys.HOME)
+        page.wait_for("it names what the headline does not", lambda: "died" in page.text("#responded-to"))
+        self.assertNotIn("died", page.part("headline"))
         page.shown("#rows [data-node='1']").send_keys(Keys.ENTER)
         page.shown(".panel-heading")
         self.assertEqual((page.mode, page.find(".panel-heading .silence")[0].is_displayed()), ("past", False))
@@ -153,6 +175,7 @@ class ActionTests(NightCase):
         sign_in(page, "wrong")
         page.wait_for("it is refused", lambda: "refused" in page.text("#token[open]"))
         page.press(Keys.ESCAPE)
+        self.assertEqual(page.find("#token[open]"), [])
         page.driver.refresh()
         page.shown("#sign-in").click()
         sign_in(page, ANA)
@@ -221,6 +244,10 @@ class FailureTests(NightCase):
         self.assertEqual((page.run(_TYPED), page.text("#notice")), ("typed", ""))
         self.assertEqual(page.find(SUBMIT)[0].get_attribute("aria-disabled"), "true")
         self.assertFalse(page.find("#acknowledge")[0].is_displayed())
+        self.assertIn("led 1 shard", page.text("#shards-body"))
+        page.press(Keys.ESCAPE)
+        page.shown("#all-incidents").click()
+        page.wait_for("the list does not know the end", lambda: page.text(".incident .lasted") == "no end seen")
 
 
 class WithoutOperatorsTests(DeadNodeCase):

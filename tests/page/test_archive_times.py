@@ -1,8 +1,11 @@
 """The times that a page of the archive shows and names. It must never look like the present."""
 
+from pathlib import Path
+
 from tests.support.page.axe import violations
 from tests.support.page.case import PageTestCase
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
+from tests.support.page.on_call import ANA, sign_in
 from tests.support.page.times import clock, date_and_time, is_inverted, middle
 from tests.support.processes.daemon import Daemon
 from tests.support.web.archive_case import ArchiveCase
@@ -21,7 +24,10 @@ class ArchiveTimeTests(PageTestCase):
         answer = earlier.served.json(incident_path)
         self.incident = answer["incident"]
         self.begin, self.end = answer["parts"]
-        return super().start_daemon("--incident-dir", str(earlier.path.absolute()), "--keep-incidents-days", "3650")
+        operators = Path(self.mktemp()).absolute()
+        operators.write_text(f"{ANA} Ana\n")
+        archive = ("--incident-dir", str(earlier.path.absolute()), "--keep-incidents-days", "3650")
+        return super().start_daemon(*archive, f"--operator-token-file={operators}")
 
     def test_the_first_line_is_inverted_and_names_the_end_of_the_file(self) -> None:
         page = self.open(f"/{self.end['page']}")
@@ -29,15 +35,19 @@ class ArchiveTimeTests(PageTestCase):
         self.assertRegex(page.part("headline"), f"^At {clock(self.end['to_ms'])}: All 3 nodes are up")
         self.assertTrue(is_inverted(page, "#header"))
 
-    def test_its_parts_are_saved_under_different_names(self) -> None:
+    def test_its_parts_are_saved_under_different_names_and_offer_an_operator_no_action(self) -> None:
         def notice_after_saving(part: dict[str, str]) -> str:
             page.visit(f"http://127.0.0.1:{self.daemon.http_port}/{part['page']}")
-            page.wait_for("the incident is shown", lambda: page.find(".step"))
+            page.wait_for("the incident is shown", lambda: page.find(".step") and "Ana" in page.text("#who"))
+            self.assertNotRegex(page.run("return document.body.innerText"), "Acknowledge|Silence|Sign in")
             page.press("s")
             page.wait_for("it is saved", lambda: page.text("#notice").startswith("Saved as "))
             return page.text("#notice")
 
-        page = self.open("/health")
+        page = self.open()
+        page.shown("#sign-in").click()
+        sign_in(page, ANA)
+        page.wait_for("it is signed in", lambda: "Ana" in page.text("#who"))
         self.assertNotEqual(notice_after_saving(self.begin), notice_after_saving(self.end))
 
     def test_a_wall_is_inverted_and_names_the_end_of_the_file(self) -> None:

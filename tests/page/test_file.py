@@ -17,6 +17,7 @@ from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive
 from tests.support.page.event_table import EventTable
+from tests.support.page.on_call import ANA, sign_in
 from tests.support.page.times import is_inverted
 from tests.support.processes.daemon import Publisher
 from tests.support.processes.vizctl import RunningCommand
@@ -57,7 +58,9 @@ class FileTests(PageTestCase):
         self.assertEqual(shown, ["File of 2025-12-06", "05:47:20", "05:46:40 to 05:47:20, 40 s"])
         self.assertEqual(page.text('#windows [aria-pressed="true"]'), "1 min")
         self.assertEqual(page.text("#nodes-axis .start"), "40 s of data")
-        self.assertNotRegex(page.run("return document.body.innerText"), r"\b(Live|now|Pause)\b")
+        self.assertNotRegex(
+            page.run("return document.body.innerText"), r"\b(Live|now|Pause|Acknowledge|Silence|Sign in)\b"
+        )
         page.press(" ")
         page.wait_for("the beginning is shown", lambda: page.text("#clock").startswith("05:46:4"))
         self.assertIn("End", page.text("#header-button"))
@@ -132,19 +135,27 @@ class FileTests(PageTestCase):
         table.scroll_by(-200)
         page.wait_for("it reads the log", lambda: page.text(".event-edge.below") == "The file ends here.")
 
-    def test_a_replay_ends_as_a_file_without_an_incident_of_its_own(self) -> None:
+    def test_a_replay_ends_as_a_file_without_an_incident_of_its_own_and_without_actions(self) -> None:
         cluster = LoggedCluster()
         cluster.connect(1)
         cluster.happen(fsyncs(3), length_ms=1_000)
         file = Path(self.mktemp()).absolute()
         file.write_bytes(serve_log(cluster.log, cluster.folds).get("/api/export").body)
-        self.daemon = self.start_daemon("--demo-file", str(file))
+        operators = Path(self.mktemp()).absolute()
+        operators.write_text(f"{ANA} Ana\n")
+        self.daemon = self.start_daemon("--demo-file", str(file), f"--operator-token-file={operators}")
         page = self.open()
         page.wait_for("the end is shown", lambda: page.part("headline") == "The recording has ended.")
         shown = [page.text(each) for each in ("#origin", "#live-word", "#play-word")]
         self.assertEqual((shown, page.mode), (["Replayed recording", "Ended", "Play"], "live"))
         self.assertFalse(is_inverted(page, "#header"))
         self.assertEqual(page.find(".incident, .step"), [])
+        page.shown("#sign-in").click()
+        sign_in(page, ANA)
+        page.wait_for("it is signed in", lambda: "Ana" in page.text("#who") and page.mode == "live")
+        page.shown("#rows .row").send_keys(Keys.ENTER)
+        page.shown(".panel-heading")
+        self.assertFalse(page.find(".panel-heading .silence")[0].is_displayed())
 
     def test_it_says_what_the_file_lacks_and_when_it_is_no_longer_served(self) -> None:
         page = self.open_file(without_folds(self.content)[:-10])

@@ -53,7 +53,9 @@ class InSightTests(PageTestCase):
             page.resize(width, 800)
             page.visit(f"http://127.0.0.1:{self.night.daemon.http_port}{path}")
             page.wait_for("it is loaded", lambda: "no writes" in page.part("headline") and page.text("#cluster-name"))
-            self.assertEqual(page.run(_CUT, "#header, #headline-text, #shards-note"), [], (path, width))
+            if path == "/":
+                page.wait_for("the plots are loaded", lambda: "No fsyncs" in page.text("#plots-note"))
+            self.assertEqual(page.run(_CUT, "#header, #headline-text, #shards-note, #plots-note"), [], (path, width))
             self.assertLessEqual(page.box("#headline")["bottom"], page.box("#header")["bottom"])
             self.assertEqual(page.run("return document.documentElement.scrollWidth"), width)
 
@@ -69,9 +71,12 @@ class InSightTests(PageTestCase):
         page = self.open_outage(width=360, height=640)
         page.shown("#play").click()
         page.wait_for("it is paused", lambda: page.part("headline").startswith("At "))
-        page.run("scrollTo(0, 600)")
-        top_text = page.run("return document.elementFromPoint(180, 12).textContent")
-        self.assertEqual(top_text, f"The past: {page.text('#clock')}")
+        self.assertLess(page.box("#nodes-axis .inv")["right"], 360)
+        self.assertEqual(page.run(_CUT, "#live-note"), [])
+        for part in ("#response", "#nodes", "#story"):
+            page.run("scrollBy(0, arguments[0])", page.box(part)["top"])
+            top_text = page.run("return document.elementFromPoint(180, 12).textContent")
+            self.assertEqual(top_text, f"The past: {page.text('#clock')}", part)
 
     def test_playback_on_a_slow_link_keeps_its_picture(self) -> None:
         from_ms = self.night.ask("/api/incidents")["incidents"][0]["from_ms"] + 2_000

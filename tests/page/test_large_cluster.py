@@ -71,6 +71,18 @@ class LongNamesTests(PageTestCase):
         self.assertEqual((page.run(_HIDDEN_CROSSES), page.run("return document.documentElement.scrollWidth")), (0, 390))
         self.assertEqual(page.find(".reachability [scope=row]")[0].get_attribute("title"), "norikv-prod-eu-0")
 
+    def test_the_text_of_a_block_in_the_time_line_does_not_widen_the_page_of_a_tablet(self) -> None:
+        page = self.open_file("partition_eu", "/", "#blocks button", 768, 1024)
+        page_width = "return document.documentElement.scrollWidth"
+        self.assertEqual(page.run(page_width), 768)
+        ActionChains(page.driver, duration=0).move_to_element(page.shown("#blocks button")).perform()
+        self.assertGreater(page.box("#blocks span")["width"], 100)
+        self.assertEqual(page.run(page_width), 768)
+
+    def test_the_counts_of_an_outage_are_whole_in_a_narrow_window(self) -> None:
+        page = self.open_file("uuid_dead", "/", "#shards-note .number", 900, 1024)
+        self.assertEqual(page.run(_CUT, "#shards-note"), [])
+
     def test_a_grid_that_is_still_too_wide_says_so_and_scrolls_by_keys(self) -> None:
         page = self.open_file("zones", "/", ".reachability", 1024, 800)
         self.assertIn("Scroll sideways", page.text(HINT))

@@ -93,6 +93,8 @@ type Action = {
   title: string;
   /** The text of the button that sends it. */
   verb: string;
+  /** Whether it ends an earlier action. */
+  isUndo?: boolean;
   fields: HTMLElement[];
   /** What it will do. */
   effect(): string;

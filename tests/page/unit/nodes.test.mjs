@@ -71,3 +71,10 @@ test("a node is idle since its last fsync, but not if it has never had one", () 
     [2 * STEP_MS, NaN],
   );
 });
+
+test("the word for a node in old data is not in the present tense", () => {
+  const page = { readouts: [], time: {}, isOld: true };
+  const wordOf = (verdict, fault) => rowState(page, { id: 1, verdict, fault, look: lookOf(verdict) }, 0).word;
+  const words = [wordOf("up"), wordOf("up", { word: "disk hangs", since: 0 }), wordOf("dead"), wordOf("left")];
+  assert.deepEqual(words, ["was up", "had a fault", "was dead", "left"]);
+});

@@ -9,7 +9,8 @@ import base64
 import functools
 import os
 import tempfile
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -142,6 +143,17 @@ class Page(PageContent):
     def press(self, *keys: str) -> None:
         """See ``PageContent``."""
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()
+
+    def double_tap(self, selector: str, between: Callable[[], object]) -> None:
+        """Click twice at the middle of an element. Their events are 0.2 s apart, however long the wait is."""
+        box = self.box(selector)
+        click = {"x": box["x"] + box["width"] / 2, "y": box["y"] + box["height"] / 2, "button": "left"}
+        first_s = time.time()
+        for count, at_s in ((1, first_s), (2, first_s + 0.2)):
+            for kind in ("mousePressed", "mouseReleased"):
+                self.command("Input.dispatchMouseEvent", type=kind, clickCount=count, timestamp=at_s, **click)
+            if count == 1:
+                self.wait_for("the first tap has had its effect", between)
 
     def complaints(self) -> list[str]:
         """See ``PageContent``."""

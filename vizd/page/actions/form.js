@@ -6,9 +6,6 @@ import { ApiError, act } from "../net/api.js";
 import { byId, element, onClick, setAttribute, setHidden, setText } from "../ui/dom.js";
 import { notice } from "../ui/notice.js";
 
-/** The second tap on the button that opens the form can hit one of its controls within this time. */
-const DOUBLE_TAP_MS = 500;
-
 export class ActionForm {
   #dialog = /** @type {HTMLDialogElement} */ (byId("action"));
   /** @type {Action} */
@@ -26,7 +23,7 @@ export class ActionForm {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     // The result would have no place. The wait is limited, as for each request.
-    this.#dialog.oncancel = (event) => this.#isSending && event.preventDefault();
+    this.#dialog.addEventListener("cancel", (event) => this.#isSending && event.preventDefault());
   }
 
   open(/** @type {Action} */ action) {
@@ -55,10 +52,6 @@ export class ActionForm {
       element("p.dialog-buttons", [this.#submit, this.#signIn, this.#cancel]),
       this.#status,
     ]);
-    const openedAt = performance.now();
-    form.onclick = (event) => {
-      if (event.detail > 1 && performance.now() - openedAt < DOUBLE_TAP_MS) event.preventDefault();
-    };
     form.oninput = () => this.draw();
     form.onsubmit = (event) => {
       event.preventDefault();
@@ -93,6 +86,8 @@ export class ActionForm {
     try {
       const answer = await act(this.#action.request());
       this.#dialog.close();
+      // The button that has opened the form disappears, and would take the focus with it.
+      if (this.#action.isUndo) byId("story-body").focus({ preventScroll: true });
       notice(this.#action.result(answer));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;

@@ -11,6 +11,10 @@ const ABOUT_PAGERS = "A pager’s own alert is not acknowledged: do that in the 
 
 const acknowledgementPath = ({ id }) => `api/incidents/${id}/acknowledgement`;
 
+/** A sentence for the end of a text that says what pages. Other silences can make that less. */
+const otherSilences = (/** @type {Page} */ { fetches }) =>
+  fetches.onCall.silences.length ? " Existing silences still apply." : "";
+
 /** The fields for a duration and an optional text, and a function that says when that duration would end. */
 function commonFields(/** @type {Page} */ { time }, usualHours, textName) {
   const createOption = (ms) => element("option", formatDuration(ms), { value: ms });
@@ -29,23 +33,26 @@ function commonFields(/** @type {Page} */ { time }, usualHours, textName) {
 /** @returns {Action} */
 export function acknowledge(/** @type {Page} */ page, incident) {
   const { fields, text, durationMs, until } = commonFields(page, 24, "Note");
+  const stillPages = `It still pages if it becomes worse.${otherSilences(page)}`;
   return {
     title: `Acknowledge: ${incident.title}`,
     verb: "Acknowledge",
     fields,
-    effect: () => `${until()}, its reminders stop. It still pages if it becomes worse. ${ABOUT_PAGERS}`,
+    effect: () => `${until()}, its reminders stop. ${stillPages} ${ABOUT_PAGERS}`,
     request: () => ["POST", acknowledgementPath(incident), { note: text.value, duration_ms: durationMs() }],
     result: () => `Acknowledged. ${ABOUT_PAGERS}`,
   };
 }
 
 /** @returns {Action} */
-export function withdraw(/** @type {Page} */ { time }, incident) {
+export function withdraw(/** @type {Page} */ page, incident) {
+  const effect = `The daemon sends reminders of this incident again.${otherSilences(page)}`;
   return {
     title: "Withdraw the acknowledgement",
     verb: "Withdraw",
-    fields: [element("p", `${acknowledgementText(incident.acknowledgement, time.now)}.`)],
-    effect: () => "The daemon sends reminders of this incident again.",
+    isUndo: true,
+    fields: [element("p", `${acknowledgementText(incident.acknowledgement, page.time.now)}.`)],
+    effect: () => effect,
     request: () => ["DELETE", acknowledgementPath(incident)],
     result: () => "The acknowledgement is withdrawn.",
   };
@@ -67,6 +74,8 @@ export function silence(/** @type {Page} */ page, chosenIds) {
   whole.oninput = () => (list.disabled = whole.checked);
   const checkedIds = () => choices.filter(({ box }) => box.checked).map(({ id }) => id);
   const hasChoice = () => whole.checked || checkedIds().length > 0;
+  const others = "Other nodes still page, and so do a new outage, data that may be lost, and a stale daemon.";
+  const stillPages = others + otherSilences(page);
   return {
     title: "Silence notifications",
     verb: "Silence",
@@ -74,8 +83,7 @@ export function silence(/** @type {Page} */ page, chosenIds) {
     effect() {
       if (!hasChoice()) return "Choose nodes, or the whole cluster.";
       if (whole.checked) return `${until()}, nothing pages, not even an outage or lost data.`;
-      const others = "Other nodes still page, and so do a new outage, data that may be lost, and a stale daemon.";
-      return `${until()}, incidents of only the chosen nodes don’t page. ${others}`;
+      return `${until()}, incidents of only the chosen nodes don’t page. ${stillPages}`;
     },
     request() {
       if (!hasChoice()) return undefined;
@@ -91,6 +99,7 @@ export function endSilence({ id }, description) {
   return {
     title: "End the silence",
     verb: "End",
+    isUndo: true,
     fields: [element("p", description)],
     effect: () => "The notifications of open incidents that only this silence holds back are then sent.",
     request: () => ["DELETE", `api/silences/${id}`],

@@ -26,7 +26,7 @@ export class OnCall {
   }
 
   #drawResponse() {
-    const { incident, time, acceptsActions, canAct, hasPanel, isPast, isPhone } = this.page;
+    const { incident, incidentsThen, summary, time, acceptsActions, canAct, hasPanel, isPast, isPhone } = this.page;
     const root = byId("response");
     // On a phone, the story is below the plots, but these buttons must be on the first screen.
     const parent = byId(isPhone ? "page" : "story");
@@ -36,6 +36,9 @@ export class OnCall {
     const acknowledgement = incident?.acknowledgement;
     const hasButtons = acceptsActions && Boolean(incident?.open) && !hasPanel;
     setHidden(root, !acknowledgement && !hasButtons);
+    // These parts are right below the headline, which can be about another incident.
+    const { title = "" } = incidentsThen.find(({ id }) => id === incident?.id) ?? incident ?? {};
+    setText(byId("responded-to"), !summary || title === summary.title ? "" : title);
     setText(byId("acknowledged"), acknowledgement ? acknowledgedText(acknowledgement, time.now) : "");
     setText(
       byId("of-present"),

@@ -3,6 +3,7 @@
  * header and the wall show them.
  */
 import { isFine, lasts, lossText } from "../data/incidents.js";
+import { sortedBy } from "../data/lists.js";
 import { countStakes, hasAffected, stopsWrites } from "../data/stake.js";
 import { formatClock } from "../text/clocks.js";
 import { nodesText, writesText } from "../text/counts.js";
@@ -14,6 +15,8 @@ const NO_DATA = "nodata";
 const BLOCKED =
   "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
 const INFERRED = "this file has no verdicts: these are inferred from its events";
+/** More silences would fill the screen of a phone, and make the type of the wall too small. */
+const MAX_SILENCES = 2;
 
 /**
  * @typedef {object} Headline
@@ -53,9 +56,13 @@ function headlineOfShownTime(/** @type {Page} */ page) {
   return summaryHeadline(page, silences);
 }
 
-/** A sentence without a full stop for each silence that holds. */
+/** Sentences without a full stop about the silences that hold. One for the whole cluster comes first. */
 export function silenceTexts(/** @type {Page} */ { summary, time }) {
-  return (summary?.silences ?? []).map((silence) => silenceText(silence, time.now));
+  const silences = sortedBy(summary?.silences ?? [], ({ about }) => (about ? 1 : 0));
+  const texts = silences.map((silence) => silenceText(silence, time.now));
+  // Only the present has the list of silences.
+  const isCounted = texts.length > MAX_SILENCES && time.isLive && !time.file;
+  return isCounted ? [texts[0], `${texts.length - 1} more silences are active`] : texts;
 }
 
 /** The incident that the summary names as the last one; undefined: it names none, or the page does not have it. */

@@ -24,7 +24,7 @@ export class Prompt {
     this.onAccepted = onAccepted;
     const dialog = this.#dialog;
     // Esc must not close it while the page has nothing to show.
-    dialog.oncancel = (event) => token.isRefused && event.preventDefault();
+    dialog.addEventListener("cancel", (event) => token.isRefused && event.preventDefault());
     dialog.onclose = () => {
       // Chromium closes it anyway if the user has not clicked or typed since the last Esc.
       if (token.isRefused && !dialog.open) dialog.showModal();

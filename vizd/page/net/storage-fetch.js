@@ -31,7 +31,7 @@ export class StorageFetch {
   whyMissing(node) {
     const request = this.#requests.get(node);
     if (this.#isTooEarly || request?.error?.code === GONE) return "not stored";
-    return request?.failureText ?? "loading";
+    return request?.failureText ?? (this.page.isOutOfDate ? "not loaded" : "loading");
   }
 
   get #isTooEarly() {

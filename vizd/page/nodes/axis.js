@@ -12,6 +12,8 @@ const LABEL_WIDTH = 64;
 const CHARACTER_WIDTH = 8;
 /** Round times this near to an end of the axis get no label. */
 const MARGIN = 24;
+/** The middle of the shown time stays this far from the right edge, so that the window does not cut it. */
+const LAST_TIME_MARGIN = 28;
 
 export function drawAxis(/** @type {Page} */ page, /** @type {Plot} */ plot, axis) {
   const { from, to, scale } = plot;
@@ -28,7 +30,9 @@ export function drawAxis(/** @type {Page} */ page, /** @type {Plot} */ plot, axi
 
 function mainLabels(/** @type {Page} */ { time, endLabel }, /** @type {Plot} */ plot) {
   const labels = [];
-  const addTime = (at, className) => labels.push({ x: plot.scale(at), text: formatClock(at), className });
+  const mostX = plot.total - LAST_TIME_MARGIN;
+  const addTime = (at, className) =>
+    labels.push({ x: Math.min(plot.scale(at), mostX), text: formatClock(at), className });
   if (time.hover !== undefined) addTime(time.hover, "at");
   else if (!time.isLive) addTime(time.instant, "at inv");
   const right = plot.x + plot.width;

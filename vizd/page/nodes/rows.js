@@ -102,14 +102,20 @@ export function rowState(/** @type {Page} */ page, node, at) {
   const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
   const lookWithoutVerdict = page.isOutOfDate ? NOT_LOADED : LOADING;
   const look = isLoading ? lookWithoutVerdict : lookWithFault(shown);
-  // The other words, such as `left` and `no fsyncs`, say what has happened.
-  const isState = !isLoading && (isWell(shown) || shown.look.colour);
-  const word = page.isOld && isState ? `was ${look.word}` : look.word;
+  const word = page.isOld && !isLoading ? pastWord(shown) : look.word;
   const age = problemAge(shown, look, time.hover ?? at);
   return { shown, glyph: look.glyph, word, style: look.colour || "word", age, isLoading };
 }
 
 const isWell = (node) => node.verdict === "up" && !node.fault;
+
+/** The word for a node in old data. */
+function pastWord({ verdict, fault, look }) {
+  // The words for faults, such as `disk hangs`, are in the present tense.
+  if (verdict === "up") return fault ? "had a fault" : "was up";
+  // A word without a colour, such as `left`, says what has happened.
+  return look.colour ? `was ${look.word}` : look.word;
+}
 
 /** The text below the name. Without room at the right of the plot, it also has the value, or the age of the problem. */
 function statusPieces(node, field, state, { hasReadouts }) {

@@ -92,7 +92,7 @@ export class ShardGrid {
     const { cell, hasReadouts } = page.sizes;
     const createRow = () => element("p", [element("span"), element("span")]);
     showEach(this.rows, nodes, createRow, (row, node) => {
-      const leads = hasReadouts ? leadsText(node) : "";
+      const leads = hasReadouts ? leadsText(node, page.isOld) : "";
       setStyles(row, { height: cell, lineHeight: cell });
       setTexts(row, fittedNames(page).get(node.id), leads);
       setAttributes(row.children[0], { title: node.name, class: lookWithFault(node).colour });
@@ -121,10 +121,10 @@ export class ShardGrid {
   }
 }
 
-function leadsText({ leads, look, verdict }) {
+function leadsText({ leads, look, verdict }, isOld) {
   // A node without data may lead shards that the daemon does not know of.
   const isUnseen = !look.sendsData && !leads && verdict !== "dead" && verdict !== "left";
-  return isUnseen ? "not known" : `leads ${formatShards(leads)}`;
+  return isUnseen ? "not known" : `${isOld ? "led" : "leads"} ${formatShards(leads)}`;
 }
 
 /**

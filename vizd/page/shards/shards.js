@@ -154,7 +154,7 @@ export class Shards {
   #drawNote({ shards }, { withNewLeader }) {
     const { summary, hasCounts, isOld, isSummaryStale } = this.page;
     // The counts are the summary's, which can be current while the statuses are not.
-    if (isOld && isSummaryStale) {
+    if (summary && isOld && isSummaryStale) {
       setPieces(byId("shards-note"), ["count", `as of ${formatClock(this.page.knownUntil())}`]);
       return;
     }

@@ -131,15 +131,16 @@ export function drawIncidentRows(list, incidents, /** @type {Page} */ page, { is
     const startsDay = isFull && (index === 0 || dayOf(incident) !== dayOf(incidents[index - 1]));
     const heading = startsDay ? dayOf(incident) : "";
     setText(day, heading);
-    fillButton(button, incident, isFull);
+    fillButton(button, incident, isFull, page.isOld);
   });
 }
 
-function fillButton(button, incident, isFull) {
+function fillButton(button, incident, isFull, isOld) {
   const [symbol, time, title, lasted, rest] = button.children;
   const end = endOf(incident);
   const loss = lossText(incident);
-  const duration = end === undefined ? "not over" : formatDuration(end - incident.from_ms);
+  const withoutEnd = isOld ? "no end seen" : "not over";
+  const duration = end === undefined ? withoutEnd : formatDuration(end - incident.from_ms);
   const secondSentence = isFull ? incident.rest : "";
   setPieces(symbol, ["glyph", glyphOf(incident)], ["unseen", incident.severity]);
   setText(time, formatMinute(incident.from_ms));
