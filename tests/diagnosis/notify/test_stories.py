@@ -106,7 +106,7 @@ class OneFaultTests(StoryCase):
         self.assertEqual(self.rings(story_of(Fault(Kind.STALL, 20, {2: 20.5}, amount=1))), [])
 
     def test_shards_that_stall_one_after_the_other_ring_once(self) -> None:
-        for seed in 1013, 2075:
+        for seed in 1013, 2075, 10137:
             self.check(draw_story(seed))
 
     def test_an_outage_rings_once_in_an_incident_that_has_reported_a_loss_or_an_earlier_outage(self) -> None:

@@ -126,10 +126,15 @@ class AffectedShards:
             or (with_failing and statuses[shard].writes_reason == "failing")
         ]
 
-    def newest_trouble_ms(self) -> int:
+    def newest_trouble_ms(self, lasting: Sequence[Problem]) -> int:
         """Return when the last one came into trouble; 0 if none is in trouble."""
         evidence = self._cluster.shards.evidence
-        return max((evidence[shard].trouble_ms or 0 for shard in (*self.stopped, *self.at_risk)), default=0)
+        starts_ms = {shard: evidence[shard].trouble_ms or 0 for shard in (*self.stopped, *self.at_risk)}
+        # A stall changes the verdict only when its finding opens.
+        for problem in lasting:
+            if problem.rule_class.stops_engine and problem.shard in starts_ms:
+                starts_ms[problem.shard] = min(starts_ms[problem.shard], problem.current_from_ms)
+        return max(starts_ms.values(), default=0)
 
     def longest_stop_ms(self) -> int:
         """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""

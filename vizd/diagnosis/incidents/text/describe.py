@@ -200,7 +200,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
         is_recurring=bool(affected.recurring),
         stop_ms=affected.longest_stop_ms(),
-        newest_stop_ms=affected.newest_trouble_ms(),
+        newest_stop_ms=affected.newest_trouble_ms(lasting),
         down_nodes=tuple(sorted(down)),
         away_nodes=tuple(sorted(down | without_data)),
         looping_nodes=tuple(sorted(looping)),
