@@ -67,4 +67,6 @@ def _may_be_worse(story: Story, outcome: Outcome, at_s: float) -> bool:
     changes_s += [stop.span.from_s for stop in outcome.stops if stop.span.length_s >= _ROUNDING_S]
     changes_s += [span.to_s for span in (*story.downtimes, *story.idle, *(each.span for each in story.silences))]
     has_page = any(-_ROUNDING_S <= ring.at_s - at_s <= _HELD_S for ring in outcome.rings)
-    return has_page or any(0 <= at_s - change_s <= _NOTICED_S for change_s in changes_s)
+    # An incident whose page nobody has answered yet may have been merged with this one.
+    awaits_answer = any(0 <= at_s - ring.at_s <= story.on_call.after_s for ring in outcome.rings)
+    return has_page or awaits_answer or any(0 <= at_s - change_s <= _NOTICED_S for change_s in changes_s)
