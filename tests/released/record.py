@@ -12,12 +12,13 @@ For the stored data, it runs daemons with a data directory and with a Redis serv
     redis-log.aof.gz     the commands that create the log in Redis
     incident.viz         the file that ``vizctl export`` has written
     expected.json        what the daemons of this version answer about these files
-    outages/             the same four files for a cluster with outages, see ``outages``
+    outages/             the same files for a cluster with outages, see ``outages``
 
 The data directory and the log in Redis each have an open incident, and compressed blocks in several segments.
 
 The cluster in ``outages/`` has both publishing and watched nodes, one ended outage and one open outage. It also has an
 archive, and the record of the notifications to two receivers. One of these has confirmed no notification.
+Operators have acknowledged and silenced, see ``operators``.
 """
 
 import contextlib

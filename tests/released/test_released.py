@@ -15,7 +15,8 @@ from tests.released.compatibility import breaking_changes
 from tests.released.log_sources import log_sources
 from tests.released.logs import keyframes_in_redis, load_redis, refuse_windows, sealed_segments
 from tests.released.names import REQUIRED, public_names
-from tests.released.outages import notify_options, receiver_key
+from tests.released.operators import REPEATED_TEXTS
+from tests.released.outages import export, notify_options, receiver_key
 from tests.released.record import FOLDER, NODES, SEALED_SEGMENTS
 from tests.support.processes.daemon import Daemon, hear_events
 from tests.support.processes.redis_server import RedisServer
@@ -30,6 +31,8 @@ FIRST_VERSION = "e5ddee8"
 VERSIONS_WITHOUT_EXACT_FILES = (FIRST_VERSION, "5dd41d1")
 OUTAGES = sorted(FOLDER.glob("*/outages"))
 """Of the versions that have an archive and notifications."""
+WITH_OPERATORS = sorted(path.parent for path in FOLDER.glob("*/outages/redis-archive.zip"))
+"""The outages of the versions that have operators, and an archive beside Redis."""
 VERSION_WITH_UNSENT_OUTAGE = "0e6c0cfb"
 """Its daemon with Redis had sent "db-3 died. All shards take writes.", and nothing when db-2 died too."""
 FIRST_RELEASES = {FIRST_VERSION, "5dd41d1", "0e6c0cfb", "1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.5.22"}
@@ -220,11 +223,12 @@ class OutagesTests(SynchronousTestCase):
         shutil.unpack_archive(folder / "data-directory.zip", directory)
         return directory
 
-    def receivers(self) -> tuple[Webhook, Webhook, list[str]]:
+    def receivers(self, folder: Path) -> tuple[Webhook, Webhook, list[str]]:
         """Return the successors of the confirming and the failing receiver, and the options that send to them."""
         confirming = self.enterContext(contextlib.closing(Webhook()))
         failing = self.enterContext(contextlib.closing(Webhook()))
-        return confirming, failing, notify_options(Path(self.mktemp()).absolute(), [confirming, failing])
+        severities = expected(folder).get("severities", ("", ""))
+        return confirming, failing, notify_options(Path(self.mktemp()).absolute(), [confirming, failing], severities)
 
     def with_receivers(self, stored: bytes, folder: Path, confirming: Webhook, failing: Webhook) -> bytes:
         """Return a record of notifications with the keys of these receivers. A key depends on the port of the URL."""
@@ -263,7 +267,7 @@ class OutagesTests(SynchronousTestCase):
         for folder in OUTAGES:
             recorded = expected(folder)["data_directory"]
             directory = self.data_directory(folder)
-            confirming, failing, options = self.receivers()
+            confirming, failing, options = self.receivers(folder)
             record = directory / "notifications.json"
             record.write_bytes(self.with_receivers(record.read_bytes(), folder, confirming, failing))
             daemon = self.daemon(f"--data-dir={directory}", *options, prelude=clock_at(recorded["at_ms"]))
@@ -273,7 +277,7 @@ class OutagesTests(SynchronousTestCase):
     def test_a_log_in_redis_has_the_same_outages_and_no_message_is_repeated_or_lost(self) -> None:
         for folder in OUTAGES:
             server = self.enterContext(contextlib.closing(RedisServer(keeps=False)))
-            confirming, failing, options = self.receivers()
+            confirming, failing, options = self.receivers(folder)
             commands = gzip.decompress((folder / "redis-log.aof.gz").read_bytes())
             load_redis(server, self.with_receivers(commands, folder, confirming, failing))
             refuse_windows(server)
@@ -292,6 +296,48 @@ class OutagesTests(SynchronousTestCase):
             self.assertIn({"file": {"exact": True, "damage": []}}, answers.values())
             self.check_answers(answers, lambda path, daemon=daemon: daemon.get(path)[1])
             self.assertEqual(daemon.get("/api/stats")[1]["archive"]["errors"], 0)
+
+    def check_actions(self, daemon: Daemon, at_ms: int) -> None:
+        """Check that a log has each kind of action, and what the operators have written."""
+        incidents = daemon.get(f"/api/incidents?at={at_ms}")[1]["incidents"]
+        actions = [action for incident in incidents for action in incident["actions"]]
+        kinds = {action["kind"] for action in actions}
+        self.assertLessEqual({"acknowledged", "withdrawn", "silenced", "unsilenced"}, kinds)
+        for text in REPEATED_TEXTS:
+            self.assertIn(text, " ".join(action["text"] for action in actions))
+        self.assertIn("Ben", [each["acknowledgement"]["by"] for each in incidents if each["acknowledgement"]])
+
+    def test_a_data_directory_has_the_actions_and_the_active_and_planned_silences(self) -> None:
+        self.assertTrue(WITH_OPERATORS)
+        for folder in WITH_OPERATORS:
+            recorded = expected(folder)["data_directory"]
+            daemon = self.daemon(f"--data-dir={self.data_directory(folder)}", prelude=clock_at(recorded["at_ms"]))
+            self.check_actions(daemon, recorded["at_ms"])
+            self.check_answers(recorded["silences"], lambda path, daemon=daemon: daemon.get(path)[1])
+
+    def test_a_log_in_redis_has_the_actions_and_the_active_silences(self) -> None:
+        for folder in WITH_OPERATORS:
+            recorded = expected(folder)["redis_log"]
+            server = self.enterContext(contextlib.closing(RedisServer(keeps=False)))
+            load_redis(server, gzip.decompress((folder / "redis-log.aof.gz").read_bytes()))
+            refuse_windows(server)
+            daemon = self.daemon(f"--redis-url={server.url}")
+            self.check_actions(daemon, recorded["at_ms"])
+            # By the clock of Redis, all silences are over. A file has those that were active at its end.
+            path = Path(self.mktemp()).absolute()
+            export(daemon, path, "--to", str(recorded["at_ms"]))
+            silences = recorded["silences"]["/api/silences"]["silences"]
+            active = [each for each in silences if each["from_ms"] <= recorded["at_ms"]]
+            self.check_answers({"/api/silences": {"silences": active}}, serve_file(path.read_bytes()).json)
+
+    def test_the_archive_beside_redis_has_the_same_outages_and_actions(self) -> None:
+        for folder in WITH_OPERATORS:
+            archive = Path(self.mktemp()).absolute()
+            shutil.unpack_archive(folder / "redis-archive.zip", archive)
+            daemon = self.daemon(f"--incident-dir={archive}", prelude=clock_at(expected(folder)["redis_log"]["at_ms"]))
+            answers = expected(folder)["redis_archive"]
+            self.assertIn({"file": {"exact": True, "damage": []}}, answers.values())
+            self.check_answers(answers, lambda path, daemon=daemon: daemon.get(path)[1])
 
     def test_an_incident_file_has_the_verdicts_of_its_daemon(self) -> None:
         for folder in OUTAGES:
