@@ -160,6 +160,28 @@ class FailureTests(SynchronousTestCase):
         cluster.wait(1)
         self.assertRegex(cluster.one().title, "^Node 4 sent no data")
 
+    def test_a_stall_pages_unless_most_writes_end(self) -> None:
+        cluster = self.cluster
+        for ended, kinds in (200, []), (1, ["failure"]):
+            for _ in range(25):
+                cluster.send(cluster.event("Lsm.L0Stall", 1, owner=7, node=1, file_count=9, threshold=4))
+                cluster.send(cluster.event("Lsm.Operations", 1, owner=7, node=1, writes_begun=200, writes_ended=ended))
+                cluster.wait(0.9)
+            self.assertEqual(cluster.kinds(), kinds)
+
+    def test_slow_flushes_that_are_overdue_one_after_another_page_once(self) -> None:
+        cluster = self.cluster
+        for second in range(80):
+            for shard in range(4):
+                if second == 14 * shard:
+                    cluster.send(cluster.event("Lsm.FlushTriggered", 1, owner=shard, node=1, memtable_bytes=1_000))
+                    cluster.send(cluster.event("Lsm.FlushStart", 1, owner=shard, node=1))
+                elif second == 14 * shard + 36:
+                    cluster.send(cluster.event("Lsm.FlushComplete", 1, owner=shard, node=1))
+            cluster.send(cluster.event("Wal.Fsync", 1, owner=7, node=1, ms=1))
+            cluster.wait(0.95)
+        self.assertEqual(cluster.kinds().count("failure"), 1)
+
     def test_a_stall_and_the_risk_for_its_shard_are_one_message(self) -> None:
         cluster = self.cluster
         for _ in range(40):

@@ -9,7 +9,7 @@ from tests.support.stories.draw import draw_story
 from tests.support.stories.judge import Promise, judge
 from tests.support.stories.outcome import Outcome
 from tests.support.stories.play import play
-from tests.support.stories.story import FLUSHES_APART_S, SLOW_FLUSH_S, TAKEOVER_S, Fault, Kind, Silence, Span, Story
+from tests.support.stories.story import TAKEOVER_S, Fault, Kind, Silence, Span, Story
 from tests.support.stories.timeline import timeline
 from vizd.diagnosis.incidents.text import sentences
 from vizd.diagnosis.notify import alerts
@@ -90,10 +90,6 @@ class OneFaultTests(StoryCase):
         outcome = self.check(story_of(Fault(Kind.FREEZE, 20, {2: 50})))
         self.assertEqual(len(outcome.rings), 1)
         self.assertNotRegex(" ".join(told.text for told in outcome.chat), "reach|network|partition")
-
-    def test_four_slow_flushes_ring_once(self) -> None:
-        end_s = 20 + SLOW_FLUSH_S + 3 * FLUSHES_APART_S
-        self.assertEqual(len(self.rings(story_of(Fault(Kind.SLOW_FLUSHES, 20, {2: end_s})))), 1)
 
     def test_nodes_that_boot_one_by_one_do_not_ring(self) -> None:
         power_cut = Fault(Kind.CRASH, 20, {1: 60, 2: 75, 3: 90})
