@@ -88,7 +88,7 @@ class SecondFaultTests(PageTestCase):
         page = self.open(scheme="light")
         expected = f"..{'r' * 15}{'a' * 5}.."
         page.wait_for("both are shown", lambda: page.run(_COLOURS, page.shown(_NEWEST_BLOCK), _FROM_RIGHT) == expected)
-        for colour, text in (("a", "A second process"), ("r", "lost its majority")):
+        for colour, text in (("a", "Two processes claimed"), ("r", "lost its majority")):
             button = page.shown(_NEWEST_BLOCK)
             # The offsets are from the middle of the button.
             x = button.size["width"] // 2 - _FROM_RIGHT
