@@ -60,7 +60,8 @@ class SecondProcesses:
                     sending_until_s = clock() + QUIET_AFTER_S
                 progress = refusal.progress
                 wait_s = WAIT_S if clock() < sending_until_s else QUIET_WAIT_S
-                # A later Hello does not wait. It would take the number whenever the first process reconnects.
+                # The wait counts from its first Hello. Else it would take the number whenever the first process
+                # reconnects.
                 if refused_s >= wait_s:
                     raise CallError(refusal.code, refusal.details) from None
                 await asyncio.sleep(RETRY_S)

@@ -217,3 +217,16 @@ class StartTests(DowntimeTests):
         cluster.report("Suspect", [3], by=[2], age_ms=self.age_ms(5), **IN_TIME)
         cluster.apply(15, 1, 2)
         self.assertEqual(cluster.one().from_ms, self.stop_ms + 40_000)
+
+    def test_the_stall_of_one_follower_does_not_date_an_outage(self) -> None:
+        cluster = self.cluster
+        self.stop_daemon()
+        for node, ended in (1, 10), (2, 10), (3, 0):
+            cluster.resume(node)
+            counts = {"owner": cluster.shards[0], "node": node, "writes_begun": 10, "writes_ended": ended}
+            events = (cluster.event("Lsm.Operations", node, age_ms, **counts) for age_ms in range(55_000, -1, -5_000))
+            cluster.send(*events, **IN_TIME)
+        cluster.apply(2, 1, 2)
+        cluster.kill(1, 2)
+        cluster.wait(20)
+        self.assertLess(cluster.now_ms - cluster.one().impact.in_outage_ms, 25_000)

@@ -169,6 +169,17 @@ class FailureTests(SynchronousTestCase):
                 cluster.wait(0.9)
             self.assertEqual(cluster.kinds(), kinds)
 
+    def test_a_stall_of_the_leader_pages_soon_after_that_of_a_follower(self) -> None:
+        cluster = self.cluster
+        for second in range(30):
+            stalled = (2,) if second < 12 else (1, 2)
+            cluster.send(*(cluster.event("Lsm.L0Stall", node, owner=7, node=node, file_count=9) for node in stalled))
+            if second < 12:
+                counts = {"writes_begun": 10, "writes_ended": 10}
+                cluster.send(*(cluster.event("Lsm.Operations", node, owner=7, node=node, **counts) for node in (1, 3)))
+            cluster.wait(0.9)
+        self.assertEqual(cluster.kinds(), ["failure", "failure"])
+
     def test_slow_flushes_that_are_overdue_one_after_another_page_once(self) -> None:
         cluster = self.cluster
         for second in range(80):

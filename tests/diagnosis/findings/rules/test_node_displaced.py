@@ -62,7 +62,7 @@ class NodeDisplacedTests(ScriptedTests):
         self.cluster.wait(120)
         self.assertFalse(self.is_open())
 
-    def move_with_reports_before_the_connect(self, *kinds: str) -> None:
+    def move_with_reports_before_the_connect(self, *kinds: str, wait_s: int = 11) -> None:
         self.cluster.send(marks=[SilenceRequest(60_000, (3,)).to_mark()])
         self.refuse()
         self.cluster.close(3)
@@ -70,14 +70,24 @@ class NodeDisplacedTests(ScriptedTests):
             self.cluster.wait(2)
             self.cluster.report(kind, [3], by=[1])
         self.cluster.wait(2)
-        self.take_over()
+        self.take_over(wait_s=wait_s)
 
     def test_the_cluster_may_see_the_new_process_before_it_connects(self) -> None:
         self.move_with_reports_before_the_connect("Suspect", "Alive")
         self.assertFalse(self.is_open())
 
     def test_such_a_report_does_not_count_after_the_number_is_missed_again(self) -> None:
-        self.move_with_reports_before_the_connect("Alive", "Suspect")
+        self.move_with_reports_before_the_connect("Suspect", "Alive", "Suspect")
+        self.assertTrue(self.is_open())
+
+    def test_such_a_report_may_be_about_the_old_process_unless_that_was_missed(self) -> None:
+        self.move_with_reports_before_the_connect("Alive")
+        self.assertTrue(self.is_open())
+
+    def test_a_miss_that_arrives_after_the_connect_takes_the_acceptance_back(self) -> None:
+        self.move_with_reports_before_the_connect("Suspect", "Alive", wait_s=2)
+        self.cluster.report("Suspect", [3], by=[2])
+        self.cluster.wait(12)
         self.assertTrue(self.is_open())
 
     def test_a_silence_for_another_node_accepts_nothing(self) -> None:

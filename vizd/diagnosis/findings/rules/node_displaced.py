@@ -43,7 +43,7 @@ class NodeDisplaced(Rule):
     )
     closes_when = (
         "The node connects again, a further name replaces it, or an operator forgets it by its name. Or the process has"
-        " taken the number in a silence for the node, and another member then reports that number as `Alive`. The"
+        " taken the number in a silence for the node, and another member has seen that number `Alive` again. The"
         " finding returns if the node's name is refused after that."
     )
     limitations = "A name that first connects after the end of a node is taken for its replacement."

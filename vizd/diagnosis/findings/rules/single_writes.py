@@ -25,14 +25,10 @@ _APART_MS = 8_000
 
 
 class _Overdue(NamedTuple):
-    """When an engine last reported overdue writes, and whether a write has ended since.
-
-    :ivar writes: how many it has reported so far.
-    """
+    """When an engine last reported overdue writes, and whether a write has ended since."""
 
     at_ms: int
     has_succeeded: bool
-    writes: int = 0
 
 
 class WritesOverdue(Rule):
@@ -72,6 +68,8 @@ class WritesOverdue(Rule):
 
     def prepare_subjects(self) -> None:
         self._engines: Subjects[Engine, _Overdue] = self.create_subjects("engines", tuple[Engine, _Overdue])
+        self._counts: Subjects[Engine, int] = self.create_subjects("counts", tuple[Engine, int])
+        """How many overdue writes each of these engines has reported."""
 
     def is_idle(self, kinds: Container[str]) -> bool:
         return not self._engines and _OVERDUE not in kinds
@@ -81,9 +79,8 @@ class WritesOverdue(Rule):
         if event.is_from_replaced_process or event.data.get("count") == 0:
             return
         if event.kind == "WritesOverdue":
-            earlier = self._engines[engine].writes if engine in self._engines else 0
-            writes = earlier + event.data["count"]
-            self._engines.set_newest(engine, _Overdue(self.cluster.time.now_ms, has_succeeded=False, writes=writes))
+            self._counts.set_newest(engine, self._counts.get(engine, 0) + event.data["count"])
+            self._engines.set_newest(engine, _Overdue(self.cluster.time.now_ms, has_succeeded=False))
             detail = f"Writes to {self.cluster.engine_text(event)} have not ended after 5 s: they have failed, or hang."
             self.cases.report_condition(event.engine_subject, detail, witnesses=(event.node,))
         elif engine in self._engines:
@@ -93,11 +90,10 @@ class WritesOverdue(Rule):
         begun = event.data["writes_begun"]
         ended = event.data["writes_ended"]
         # Some writes always end a second after they began. So only a burst shows that the overdue ones have ended.
-        has_caught_up = 0 < overdue.writes <= ended - begun and ended >= 2 * begun
+        has_caught_up = 0 < self._counts.get(event.engine, 0) <= ended - begun and ended >= 2 * begun
         # The engine counts as stalled for as long as the finding is open, also for a shard that it begins to lead.
         if has_caught_up and self.cases.is_current_problem(event.engine_subject):
-            del self._engines[event.engine]
-            self.cases.end_condition(event.engine_subject)
+            self._end(event.engine)
         elif ended:
             self._engines.set_newest(event.engine, overdue._replace(has_succeeded=True))
 
@@ -113,8 +109,12 @@ class WritesOverdue(Rule):
             is_observed = self._has_all_counters(node, overdue.at_ms)
             may_have_recovered_in_time = is_clear and not is_observed and not self.cases.is_current_problem(subject)
             if has_recovered or may_have_recovered_in_time or subject not in self.cases:
-                del self._engines[node, shard]
-                self.cases.end_condition(subject)
+                self._end((node, shard))
+
+    def _end(self, engine: Engine) -> None:
+        del self._engines[engine]
+        self._counts.pop(engine, None)
+        self.cases.end_condition(subject_of(engine))
 
     def _has_all_counters(self, node: int, from_ms: int) -> bool:
         members = self.cluster.members

@@ -19,6 +19,8 @@ _NO_STAKE = 0
 AT_RISK = 1
 STOPPED = 2
 
+_STALL_NOTICED_MS = 7_000
+"""A stall changes the verdict about its shard only when its finding opens, which takes up to this time."""
 _UNSEEN_REASONS: tuple[WritesReason, ...] = ("leader-unseen", "majority-unseen")
 
 
@@ -129,12 +131,15 @@ class AffectedShards:
     def newest_trouble_ms(self, lasting: Sequence[Problem]) -> int:
         """Return when the last one came into trouble; 0 if none is in trouble."""
         evidence = self._cluster.shards.evidence
-        starts_ms = {shard: evidence[shard].trouble_ms or 0 for shard in (*self.stopped, *self.at_risk)}
-        # A stall changes the verdict only when its finding opens.
-        for problem in lasting:
-            if problem.rule_class.stops_engine and problem.shard in starts_ms:
-                starts_ms[problem.shard] = min(starts_ms[problem.shard], problem.current_from_ms)
-        return max(starts_ms.values(), default=0)
+        stalls = (problem for problem in lasting if problem.rule_class.stops_engine and problem.traits.delays_engine)
+        # The newest stall of a shard comes last, and so stays. The shard may have worked in spite of an older one.
+        stalls_ms = {each.shard: each.current_from_ms for each in sorted(stalls, key=lambda each: each.current_from_ms)}
+        starts_ms = []
+        for shard in (*self.stopped, *self.at_risk):
+            trouble_ms = evidence[shard].trouble_ms or 0
+            stall_ms = stalls_ms.get(shard, trouble_ms)
+            starts_ms.append(stall_ms if 0 < trouble_ms - stall_ms <= _STALL_NOTICED_MS else trouble_ms)
+        return max(starts_ms, default=0)
 
     def longest_stop_ms(self) -> int:
         """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""

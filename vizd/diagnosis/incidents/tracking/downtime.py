@@ -205,7 +205,16 @@ class Downtime:
         written_ms = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000
         stop_ms = max(possible_ms, backlog.from_ms, backlog.last_write_ms.get(shard, 0), written_ms)
         # A few writes can still end in a stall.
-        return min(noticed_ms, stop_ms, *backlog.stalled_ms.get(shard, {}).values())
+        return min(noticed_ms, stop_ms, self._stalled_ms(shard))
+
+    def _stalled_ms(self, shard: int) -> int:
+        """Return since when the leader of a shard stalls, or so many replicas that no majority is left."""
+        status = self._cluster.statuses.shards[shard]
+        stalled_ms = self.backlog.stalled_ms.get(shard, {})
+        spare_count = (len(status.replicas) - 1) // 2
+        starts_ms = sorted(stalled_ms.values())[spare_count:]
+        starts_ms += [at_ms for node, at_ms in stalled_ms.items() if node == status.latest_leader]
+        return min(starts_ms, default=NEVER_MS)
 
     # What has ended in the downtime.
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 import msgspec
 from msgspec.structs import replace
 
-from vizd.diagnosis.verdicts.event import Event, LogTime
+from vizd.diagnosis.verdicts.event import NEVER_MS, Event, LogTime
 from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS, Member
 from vizd.eventlog.marks import SILENT, PublisherId, PublisherMark
 
@@ -20,6 +20,8 @@ _MAX_RIVALS = 8
 """At most this many refused names are kept for a node. One wrong cluster has one."""
 _RETRYING_MS = 45_000
 """A refused process that still runs gets another mark within this time: 30 s between marks, and its delay to retry."""
+_MISSED_MS = 10_000
+"""Swim misses a node within this time of its end."""
 _DATING_MS = 1_000
 """An event can be dated this much earlier than a mark that has preceded it."""
 
@@ -33,9 +35,10 @@ class Contest(msgspec.Struct, array_like=True, frozen=True):
     :ivar is_displaced: one of them has the number now.
     :ivar runs_until_ms: since then, ``owner`` itself was refused. That shows until this time that it still runs.
     :ivar planned_ms: when the rival took the number, if that was in a silence and the node was not refused since.
-    :ivar is_accepted: the move was planned, and another member has reported the number as alive after ``owner``.
+    :ivar is_seen_alive: another member has reported the number as alive since ``planned_ms``.
     :ivar ended_ms: when ``owner`` last sent data, if its stream has ended.
-    :ivar alive_ms: the time of such a report that has come before the rival, unless the number was missed since.
+    :ivar alive_ms: the newest such report from the time between these two.
+    :ivar missed_ms: the newest report that the number does not answer, from that time or just after it.
     """
 
     owner: PublisherId
@@ -44,9 +47,17 @@ class Contest(msgspec.Struct, array_like=True, frozen=True):
     is_displaced: bool = False
     runs_until_ms: int = 0
     planned_ms: int = 0
-    is_accepted: bool = False
+    is_seen_alive: bool = False
     ended_ms: int = 0
     alive_ms: int = 0
+    missed_ms: int = 0
+
+    @property
+    def is_accepted(self) -> bool:
+        """Whether the rival has taken the number as planned, and the cluster has seen it alive."""
+        # The rival waits between its attempts to connect, so the cluster can see it first. Without the miss before it,
+        # such an early report may be about ``owner``.
+        return bool(self.planned_ms) and (self.is_seen_alive or 0 < self.missed_ms < self.alive_ms)
 
     @property
     def is_owner_missing(self) -> bool:
@@ -85,7 +96,7 @@ class Contests:
         if contest is not None and contest.is_displaced and refused.name == contest.owner.name:
             # After a restart of the daemon or of a proxy, the wrong process can connect first.
             runs_until_ms = now_ms + _RETRYING_MS if refused == contest.owner else contest.runs_until_ms
-            self.by_node[refused.node] = replace(contest, runs_until_ms=runs_until_ms, planned_ms=0, is_accepted=False)
+            self.by_node[refused.node] = replace(contest, runs_until_ms=runs_until_ms, planned_ms=0)
             return
         if contest is not None and contest.is_displaced and not contest.is_accepted:
             return
@@ -129,14 +140,12 @@ class Contests:
         if is_rival:
             if not contest.is_displaced:
                 planned_ms = self._time.now_ms if self._is_silenced(node) else 0
-                # The rival waits between its attempts to connect, so the cluster can have seen it first.
-                is_accepted = bool(planned_ms and contest.alive_ms)
-                self.by_node[node] = replace(contest, is_displaced=True, planned_ms=planned_ms, is_accepted=is_accepted)
+                self.by_node[node] = replace(contest, is_displaced=True, planned_ms=planned_ms, is_seen_alive=False)
         elif contest.is_accepted:
             self.end(node)
         elif not publisher.is_node_itself:
             # A watcher reports on the node from now on, so the other rules apply again.
-            self.by_node[node] = replace(contest, is_displaced=False, planned_ms=0, alive_ms=0)
+            self.by_node[node] = replace(contest, is_displaced=False, planned_ms=0, ended_ms=0, alive_ms=0)
         elif publisher.name == contest.owner.name:
             self.by_node[node] = Contest(publisher, contest.rivals_ms, contest.refused_ms)
         else:
@@ -153,24 +162,13 @@ class Contests:
         is_of_rival = contest.is_displaced and event.node == node and not event.is_from_replaced_process
         if event.kind == "Leave" and not is_of_rival:
             self.end(node)
-        elif event.kind == "Alive":
-            self._process_alive(contest, event.node, at_ms)
-        elif 0 < contest.alive_ms < at_ms:
-            self.by_node[node] = replace(contest, alive_ms=0)
+        elif event.node != node and not self._is_intruder(event.node):
+            self.by_node[node] = _with_report(contest, event.kind, at_ms)
 
-    def _process_alive(self, contest: Contest, reporter: int, at_ms: int) -> None:
-        node = contest.owner.node
-        vacant_ms = contest.ended_ms or contest.planned_ms
-        if not vacant_ms or at_ms < vacant_ms - _DATING_MS:
-            return
-        # The nodes of another cluster see each other alive, too.
-        of_reporter = self.by_node.get(reporter)
-        if of_reporter is not None and of_reporter.is_displaced and not of_reporter.is_accepted:
-            return
-        if contest.planned_ms:
-            self.by_node[node] = replace(contest, is_accepted=True)
-        elif not contest.is_displaced and reporter != node:
-            self.by_node[node] = replace(contest, alive_ms=max(at_ms, contest.alive_ms))
+    def _is_intruder(self, node: int) -> bool:
+        """Return whether a node may belong to another cluster, whose nodes see each other alive, too."""
+        contest = self.by_node.get(node)
+        return contest is not None and contest.is_displaced and not contest.is_accepted
 
     def process_second(self, forget_after_ms: int) -> None:
         """End what holds only for some time. A displacement that is not accepted stays."""
@@ -181,3 +179,15 @@ class Contests:
                 self.end(node)
             elif 0 < contest.runs_until_ms <= now_ms:
                 self.by_node[node] = replace(contest, runs_until_ms=0)
+
+
+def _with_report(contest: Contest, kind: str, at_ms: int) -> Contest:
+    """Return a contest after a report about its number. Buffered ones come in any order, so their times count."""
+    planned_ms = contest.planned_ms or NEVER_MS
+    if kind == "Alive" and at_ms >= planned_ms - _DATING_MS:
+        return replace(contest, is_seen_alive=True)
+    if not contest.ended_ms or not contest.ended_ms - _DATING_MS <= at_ms <= planned_ms + _MISSED_MS:
+        return contest
+    if kind == "Alive":
+        return replace(contest, alive_ms=max(at_ms, contest.alive_ms))
+    return replace(contest, missed_ms=max(at_ms, contest.missed_ms))
