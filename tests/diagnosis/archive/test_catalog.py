@@ -1,10 +1,13 @@
 """Tests of ``vizd.diagnosis.archive.catalog``: the names of entries, and which of them are deleted."""
 
+from dataclasses import replace
+
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.notifications import opened
 from vizd.diagnosis.archive.catalog import NAME, Catalog, Usage, new_entry
+from vizd.diagnosis.incidents.incident import Acknowledgement
 
 
 class CatalogTests(SynchronousTestCase):
@@ -12,6 +15,10 @@ class CatalogTests(SynchronousTestCase):
         for incident_id in ("../../etc/passwd", "a\0b\n", "ü" * 999, "CON"):
             entry = new_entry(opened(incident_id), epoch=b"", now_ms=0)
             self.assertRegex(entry.name, rf"\A{NAME}\Z")
+
+    def test_nobody_works_on_an_incident_that_the_log_has_lost(self) -> None:
+        incident = replace(opened("x"), acknowledgement=Acknowledgement("Ana", at_ms=1, until_ms=2))
+        self.assertIsNone(new_entry(incident, epoch=b"", now_ms=0).archived_incident().acknowledgement)
 
     def test_the_oldest_are_deleted_for_their_age_the_size_and_the_number(self) -> None:
         catalog = Catalog(LoggedCluster().folds.incidents)

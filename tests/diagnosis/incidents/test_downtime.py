@@ -229,4 +229,4 @@ class StartTests(DowntimeTests):
         cluster.apply(2, 1, 2)
         cluster.kill(1, 2)
         cluster.wait(20)
-        self.assertLess(cluster.now_ms - cluster.one().impact.in_outage_ms, 25_000)
+        self.assertIn(cluster.one().impact.outage_ms, range(22_000, 25_000))

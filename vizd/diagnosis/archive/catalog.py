@@ -99,6 +99,7 @@ class Entry(msgspec.Struct, frozen=True):
             open=False,
             to_ms=max(incident.from_ms, self.saved_ms),
             effects=(),
+            acknowledgement=None,
             rest=f"{incident.rest} {_INTERRUPTED}".strip(),
             observation=replace(incident.observation or Observation(), is_interrupted=True),
         )
