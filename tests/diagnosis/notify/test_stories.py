@@ -105,9 +105,8 @@ class OneFaultTests(StoryCase):
         for seed in 1013, 2075, 10137:
             self.check(draw_story(seed))
 
-    def test_an_outage_rings_once_in_an_incident_that_has_reported_a_loss_or_an_earlier_outage(self) -> None:
-        for seed in 10132, 10431:
-            self.check(draw_story(seed))
+    def test_an_outage_rings_once_although_it_joins_the_incident_of_an_earlier_one(self) -> None:
+        self.check(draw_story(10431))
 
     def test_the_repair_of_an_outage_of_two_incidents_does_not_ring(self) -> None:
         story = story_of(Fault(Kind.CRASH, 10, {2: 90}), Fault(Kind.PARTITION, 47, {1: 70}))

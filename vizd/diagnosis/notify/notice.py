@@ -156,11 +156,6 @@ class Notice(msgspec.Struct):
         return any(knowledge.attempted.level >= CRITICAL for knowledge in self.knowledge.values())
 
     @property
-    def is_loss_told(self) -> bool:
-        """Whether a receiver was sent that writes may be lost."""
-        return any(knowledge.attempted.may_have_lost_data for knowledge in self.knowledge.values())
-
-    @property
     def highest_danger(self) -> Danger:
         """The worst that a critical incident has been so far."""
         return Danger.FORECAST if self.is_forecast else Danger.HARM
@@ -245,7 +240,8 @@ class Notice(msgspec.Struct):
         """Decide whether receivers have to know that writes may be lost."""
         may_have_lost_data = incident.impact.may_have_lost_data
         if self.may_have_lost_data and not may_have_lost_data:
-            self.slow_flushes.is_known |= self.is_loss_told
+            is_told = any(knowledge.attempted.may_have_lost_data for knowledge in self.knowledge.values())
+            self.slow_flushes.is_known |= is_told
         is_excused = self.slow_flushes.are_excused(incident.headline.overdue_flushes, now_s)
         # A loss that counts already goes on counting while any flush is overdue.
         self.may_have_lost_data = may_have_lost_data and (self.may_have_lost_data or not is_excused)

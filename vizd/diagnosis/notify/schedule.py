@@ -354,8 +354,7 @@ class Schedule:
             may_double = uncounted >= max(1, notice.outage.current)
             # The text of the message has the present number.
             notice.outage.shards = max(notice.outage.shards, notice.outage.current)
-            has_new_loss = notice.may_have_lost_data and not notice.is_loss_told
-            if not may_double or has_new_loss or self.now_s - held_s >= _MAX_HOLD_S:
+            if not may_double or notice.may_have_lost_data or self.now_s - held_s >= _MAX_HOLD_S:
                 self._release(notice)
 
     def _release(self, notice: Notice) -> None:
