@@ -611,6 +611,18 @@ class LostDataTests(ScheduleCase):
             self.assertFalse(self.receiver == "pager" and message.closes_alert)
             self.assertIn("Writes may be lost", message.body)
 
+    def test_a_loss_that_has_ended_in_a_silence_shares_no_message(self) -> None:
+        for self.receiver in "pager", "chat":
+            self.situation = Situation(is_silenced=True)
+            self.start()
+            last = replace(with_loss(ended("x")), rest="Writes may be lost.")
+            self.assertEqual(self.requests(with_loss(opened("x"))) + self.requests(last, opened("y", stopped=3)), [])
+            self.situation = Situation()
+            outage, loss = self.during(2)
+            self.assertEqual((outage.incident_id, loss.incident_id), ("y", "x"))
+            self.assertNotIn("lost", outage.body)
+            self.assertNotEqual(outage.alert, loss.alert)
+
     def overdue(self, flush: str) -> Incident:
         return replace(with_loss(opened("x")), headline=Headline(overdue_flushes=(flush,)))
 

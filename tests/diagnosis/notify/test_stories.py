@@ -131,6 +131,9 @@ class OneFaultTests(StoryCase):
         outcome = self.check(story_of(Fault(Kind.STALL, 20, {2: 55}, amount=1), downtimes=(Span(10, 30),)))
         self.assertRegex(outcome.chat[-1].text, r"for up to (3[5-9]|4[0-2]) s")
 
+    def test_a_stall_across_a_restart_of_the_daemon_is_not_too_short(self) -> None:
+        self.check(draw_story(30499))
+
     def test_disks_that_hang_while_no_daemon_and_no_client_runs_are_not_too_short(self) -> None:
         disks = Fault(Kind.HANGING_DISK, 15, {1: 45, 2: 45})
         outcome = self.check(story_of(disks, downtimes=(Span(10, 30),), idle=(Span(5, 50),)))

@@ -58,6 +58,8 @@ def _find_open_alerts(story: Story, outcome: Outcome) -> Iterator[str]:
     due_s = story.last_change_s + _CLOSE_S + _loop_wait_s(story)
     # The end of an incident says whether its loss still stands. Only then may an alert about a loss stay open.
     has_loss = any(told.title.startswith("ENDED") and ABOUT_LOSS.search(told.text) for told in outcome.chat)
+    # That end can also be listed in the message about another incident.
+    has_loss |= any("alert about lost writes stays open" in told.text for told in outcome.chat)
     for ring in outcome.rings:
         if ring.is_open(due_s) and not (has_loss and ABOUT_LOSS.search(ring.told.text)):
             yield f"the alert of {ring.at_s:g} s is still open at {due_s:g} s"

@@ -116,11 +116,10 @@ def compose(
         title = f"{cluster_name}: {title}"
     title = _shortened(_plain(title), _MAX_TITLE_CHARACTERS)
 
-    has_ended_loss = any(notice.level == ENDED and notice.may_have_lost_data for notice in due)
-    about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and has_ended_loss else ""
+    about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and _has_ended_with_loss(first) else ""
     change = _change(first, first_news, is_loss_disproved)
     lines = [line for line in (caveat, change, about_alert, *first.lines, *first.advice) if line]
-    lines += _lines_about_others(others, news, still_open, names_ids)
+    lines += _lines_about_others(others, news, still_open, names_ids=names_ids, leaves_loss_open=leaves_loss_open)
     incident_id = first.incident_id if names_ids else None
     link = link_of(first, public_url)
     footer = _footer(incident_id, link)
@@ -195,6 +194,10 @@ def _default_news(notice: Notice) -> News:
     return News.END if notice.level == ENDED else News.NEW
 
 
+def _has_ended_with_loss(notice: Notice) -> bool:
+    return notice.level == ENDED and notice.may_have_lost_data
+
+
 def _headline(notice: Notice, news: News) -> str:
     if news is News.END:
         label = "UNKNOWN" if notice.is_lost else "ENDED"
@@ -225,7 +228,7 @@ def _change(notice: Notice, news: News, is_loss_disproved: bool) -> str:
 
 
 def _lines_about_others(
-    others: Sequence[Notice], news: Mapping[str, News], still_open: int, names_ids: bool
+    others: Sequence[Notice], news: Mapping[str, News], still_open: int, *, names_ids: bool, leaves_loss_open: bool
 ) -> list[str]:
     """Return a paragraph that lists the further incidents that are due, and one that counts those that are not."""
     lines = []
@@ -236,6 +239,8 @@ def _lines_about_others(
             lines.append(f"{headline} ({notice.incident_id})" if names_ids else headline)
         if len(others) > _MAX_LISTED:
             lines.append("...")
+        if leaves_loss_open and any(map(_has_ended_with_loss, others)):
+            lines.append(_LOSS_ALERT_STAYS)
     if still_open:
         lines += ["", inflected(f"{still_open:,} other [incident is|incidents are] still open.", still_open)]
     return lines

@@ -45,8 +45,14 @@ class _Due(NamedTuple):
         return self.news.is_bad or self.is_missed_loss
 
     @property
+    def is_untold_end_of_loss(self) -> bool:
+        """Whether the incident has ended with lost data, and the receiver knows nothing of that loss."""
+        is_untold = self.notice.may_have_lost_data and not self.knowledge.confirmed.may_have_lost_data
+        return is_untold and self.news is News.END
+
+    @property
     def urgency(self) -> Urgency:
-        if self.is_missed_loss:
+        if self.is_untold_end_of_loss:
             return Urgency.OUTAGE
         if not self.news.is_bad or self.notice.level != CRITICAL:
             return Urgency.ANY
@@ -169,6 +175,8 @@ class Outbox:
             return None
         # The message describes the first one, and only lists the others.
         first = all_due[0]
+        # A line in that list would hide a loss. And the alert about it stays open, so no other incident may share it.
+        all_due = [due for due in all_due if due.is_untold_end_of_loss == first.is_untold_end_of_loss]
         has_bad_news = any(due.notice.stake.is_worse_than(due.knowledge.attempted) for due in all_due)
         if not self._pace.try_acquire(now_s, first.urgency, has_bad_news=has_bad_news):
             return None

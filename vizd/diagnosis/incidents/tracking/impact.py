@@ -11,7 +11,7 @@ from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
-from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, shards_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.phrases import duration_text, shard_count
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
@@ -51,16 +51,21 @@ def count_outages(record: Record, statuses: Statuses, downtime: Downtime, now_ms
     record.time_stopped = record.time_stopped.follow(stopped_since_ms, now_ms)
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in current], now_ms)
-    _count_whole_outage(record, current, downtime, now_ms)
-
-
-def _count_whole_outage(
-    record: Record, current: Sequence[tuple[Problem, ShardStatus]], downtime: Downtime, now_ms: int
-) -> None:
-    """Count the time from the failure that has stopped a shard until the shard is known to take writes again."""
-    if not current:
+    if current:
+        _count_whole_outage(record, current, downtime)
+    elif not _may_still_stall(record, statuses):
         record.time_in_outage = record.time_in_outage.follow((), now_ms)
-        return
+
+
+def _may_still_stall(record: Record, statuses: Statuses) -> bool:
+    """Return whether the shard of a stalled engine is in doubt. A start of the daemon closes its finding early."""
+    shards = shards_of(problem for problem in record.lasting if problem.rule_class.stops_engine)
+    known = (statuses.shards[shard] for shard in shards & statuses.shards.keys())
+    return any(status.at_risk or _is_unknown_by_interruption(status, statuses) for status in known)
+
+
+def _count_whole_outage(record: Record, current: Sequence[tuple[Problem, ShardStatus]], downtime: Downtime) -> None:
+    """Count the time from the failure that has stopped a shard until the shard is known to take writes again."""
     failures_ms = _failures_ms(record)
     starts_ms = []
     for problem, status in current:
