@@ -112,6 +112,10 @@ class OneFaultTests(StoryCase):
         story = story_of(Fault(Kind.CRASH, 10, {2: 90}), Fault(Kind.PARTITION, 47, {1: 70}))
         self.assertEqual(len(self.rings(story)), 2)
 
+    def test_an_outage_goes_on_when_its_frozen_replica_is_noticed(self) -> None:
+        faults = Fault(Kind.PARTITION, 10, {1: 60}), Fault(Kind.FREEZE, 12.5, {2: 60})
+        self.check(story_of(*faults, silences=(silence(5, 35),), has_swim=False))
+
     def test_a_takeover_rings_once(self) -> None:
         self.assertEqual(len(self.rings(story_of(Fault(Kind.TAKEOVER, 20, {2: 50}, is_forgotten=True)))), 1)
 

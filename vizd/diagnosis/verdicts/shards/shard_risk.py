@@ -15,6 +15,7 @@ from vizd.diagnosis.verdicts.shards.shard_writes import WRITING_CHECK_MS, writin
 from vizd.diagnosis.verdicts.status import UNOPENED_REASONS, WRITES_REASONS, ShardStatus, WritesReason
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disks import Disks
+from vizd.eventlog.marks import SILENT
 
 __all__ = ["RiskJudge"]
 
@@ -119,7 +120,7 @@ class RiskJudge:
         After an outage, it is not enough that nothing speaks against a majority. If the doubt expires, ask for a new
         verdict at that time.
         """
-        if not self.has_outage(shard):
+        if not (self.has_outage(shard) or self._is_hidden_by_silence(shard, quorum)):
             return False
         # The writes of a known leader have changed ``writes`` already.
         if leader is None and self._new_writes.are_applied(shard, quorum, was_stopped=True):
@@ -136,6 +137,15 @@ class RiskJudge:
         # Enough replicas run, but Swim has not seen some of them reach the leader since a restart. The Swim of NoriKV
         # may never report that, so this doubt expires.
         return self._is_soon_after_return(shard, quorum, MAX_RECOVERY_MS)
+
+    def _is_hidden_by_silence(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether a busy shard was in trouble when a replica turned out to send no data, as a frozen one does.
+
+        That is no recovery, however short the trouble has been. The next writes would show one.
+        """
+        if shard.trouble_ms is None or not (shard.reports_commits and shard.progress.is_used):
+            return False
+        return any(node in self._members and self._members[node].stream == SILENT for node in quorum.unseen)
 
     def _storing_voters(self, quorum: Quorum) -> set[int]:
         """Return the voters that are talking, and are not known to store nothing."""
