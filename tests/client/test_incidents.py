@@ -35,7 +35,7 @@ class IncidentTypesTests(SynchronousTestCase):
         messages = [("incident", IncidentUpdate, fields) for fields in self.fields]
         of_present = {
             "stale": types.Stale(since_ms=1, duration_ms=2, reason="a reason", text="A sentence."),
-            "silences": [types.Silence(nodes=[2], about="node 2", from_ms=1, until_ms=2, reason="")],
+            "silences": [types.Silence(id="1", by=None, nodes=[2], about="node 2", from_ms=1, until_ms=2, reason="")],
             "last_incident": self.fields[0]["id"],
         }
         messages += [("summary", Summary, self.run_.incidents.summary().fields() | of_present)]
