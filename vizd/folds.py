@@ -7,7 +7,7 @@ to be folded.
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 from twisted.logger import Logger
@@ -38,7 +38,6 @@ __all__ = ["PART_RETENTION_MS", "Folds", "Settings"]
 
 _logger = Logger("vizd.folds")
 
-T = TypeVar("T")
 
 _PartReader = Callable[[str], Iterable[bytes]]
 """Returns the pieces of the part with this name."""
@@ -354,7 +353,7 @@ class Folds:
             self.incidents.restore(pieces)
 
 
-def _logging_errors(pieces: Iterable[T]) -> Iterator[T]:
+def _logging_errors[T](pieces: Iterable[T]) -> Iterator[T]:
     """Yield the pieces of a keyframe. An error is logged here, because the log continues without that keyframe."""
     try:
         yield from pieces

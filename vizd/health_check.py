@@ -11,14 +11,12 @@ import ssl
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import closing
-from typing import TypeVar
 
 from vizd.config import parsers
 from vizd.config.environment import variable_text
 
 __all__ = ["daemon_address", "unhealthy_reason"]
 
-T = TypeVar("T")
 
 DEFAULT_PORT = 9090
 """The default of ``--port``. It is repeated here, because importing the options would make each check slow."""
@@ -41,7 +39,7 @@ def daemon_address(environment: Mapping[str, str]) -> tuple[str, int]:
     return _LOOPBACK.get(interface, interface), port
 
 
-def _parse_variable(environment: Mapping[str, str], name: str, parse: Callable[[str], T], default: T) -> T:
+def _parse_variable[T](environment: Mapping[str, str], name: str, parse: Callable[[str], T], default: T) -> T:
     text = variable_text(environment, name)
     if text is None:
         return default

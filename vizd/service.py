@@ -113,10 +113,10 @@ class Vizd(MultiService):
         reactor: IDaemonReactor,
         monotonic: Callable[[], float] = time.monotonic,
         wall_ms: Callable[[], int] = _wall_ms,
-        shared: "SharedLog | None" = None,
+        shared: SharedLog | None = None,
         supervisor: SupervisorNotifier | None = None,
         credentials: Credentials | None = None,
-        memory: "Memory | None" = None,
+        memory: Memory | None = None,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
@@ -281,7 +281,7 @@ class Vizd(MultiService):
             log_time=log_time,
         )
 
-    def _create_watch(self) -> "WatchService | None":
+    def _create_watch(self) -> WatchService | None:
         context = self._context
         if not context.config.watch:
             return None
@@ -480,7 +480,7 @@ def _create_coalescer(
 
 
 def _create_metrics(
-    config: Config, folds: Folds, status: DaemonStatus, notifier: "Notifier | None", heartbeat: "Heartbeat | None"
+    config: Config, folds: Folds, status: DaemonStatus, notifier: Notifier | None, heartbeat: Heartbeat | None
 ) -> Exposition:
     tally = Tally()
     status.log.listen(tally.count_window)
@@ -498,7 +498,7 @@ def _create_adoption(context: Context) -> Service | None:
     return NodeAdoption(context.shared.log, context.shared.folds.publishers, context.wall_ms, context.reactor)
 
 
-def _create_demo(context: Context, folds: Folds) -> "Demo | DemoFile | None":
+def _create_demo(context: Context, folds: Folds) -> Demo | DemoFile | None:
     """Return the publisher of ``--demo`` or ``--demo-file``.
 
     :raises CannotStart: real nodes have published to the log. The simulated ones would take their numbers.

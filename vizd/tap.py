@@ -240,9 +240,7 @@ def _has_pid_file_option(arguments: Sequence[str]) -> bool:
     return any(argument.startswith("--pi") for argument in arguments)
 
 
-def _create_with_own_log(
-    config: Config, reactor: IDaemonReactor, credentials: "Credentials", signals: Signals
-) -> "Vizd":
+def _create_with_own_log(config: Config, reactor: IDaemonReactor, credentials: Credentials, signals: Signals) -> Vizd:
     """Create a daemon with its own log. To read or repair a large one can take minutes."""
     from vizd.service import Vizd, create_incident_dir
 
@@ -255,7 +253,7 @@ def _create_with_own_log(
     return daemon
 
 
-def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials: "Credentials") -> Service:
+def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials: Credentials) -> Service:
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
     from vizd.daemon.notifications import create_memory
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon

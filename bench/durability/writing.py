@@ -6,7 +6,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import median, quantiles
-from typing import TypeVar
 
 from twisted.internet.defer import Deferred, execute
 from twisted.internet.task import Clock
@@ -18,14 +17,13 @@ from vizd.eventlog.disk.writer import LogWriter, WriteBatch, WriteResult
 
 __all__ = ["RATE", "Inline", "Writing", "size_bytes", "write_times"]
 
-T = TypeVar("T")
 RATE = 10_000
 
 
 class Inline:
     """Runs jobs immediately in the calling thread, so that the CPU clock of this thread includes all work."""
 
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
+    def run[T](self, job: Callable[[], T]) -> Deferred[T]:
         """See ``IWorkerThread``."""
         return execute(job)
 

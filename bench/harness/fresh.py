@@ -6,18 +6,16 @@ import multiprocessing
 import os
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
-from typing import ParamSpec, TypeVar
 
 from bench.harness.cores import SERVER, on
 from bench.harness.daemon import rss_bytes
 
 __all__ = ["in_fresh_process", "settled_rss_bytes"]
 
-_Given = ParamSpec("_Given")
-_Found = TypeVar("_Found")
 
-
-def in_fresh_process(function: Callable[_Given, _Found], *arguments: _Given.args, **named: _Given.kwargs) -> _Found:
+def in_fresh_process[**Given, Found](
+    function: Callable[Given, Found], *arguments: Given.args, **named: Given.kwargs
+) -> Found:
     """Run ``function`` in a new process on the server's core and return its result."""
     context = multiprocessing.get_context("spawn")
     with on(SERVER), ProcessPoolExecutor(1, mp_context=context) as pool:

@@ -44,7 +44,7 @@ class Row:
     reconnects: int = 0
     filters: int = 0
     histories: int = 0
-    late_ms: "array[float]" = field(default_factory=lambda: array("d"))
+    late_ms: array[float] = field(default_factory=lambda: array("d"))
 
 
 @dataclass(slots=True)

@@ -26,7 +26,7 @@ MAX_LATE_MS = 30_000
 MAX_COMPLAINTS = 5
 
 
-def _all_events_are_acked_and_stored(ran: "Ran") -> Iterator[str]:
+def _all_events_are_acked_and_stored(ran: Ran) -> Iterator[str]:
     if ran.acked != ran.checked.stored:
         yield f"the acked events are not those of the log: acked {ran.acked}, stored {ran.checked.stored}"
     acked = sum(ran.acked.values())
@@ -34,7 +34,7 @@ def _all_events_are_acked_and_stored(ran: "Ran") -> Iterator[str]:
         yield f"events were not acked in time: {acked:,} acked of {ran.expected:,}"
 
 
-def _stats_count_what_was_received(ran: "Ran") -> Iterator[str]:
+def _stats_count_what_was_received(ran: Ran) -> Iterator[str]:
     received = ran.stats.get("total_events_received")
     acked = sum(ran.acked.values())
     if received != acked:
@@ -47,7 +47,7 @@ def _stats_count_what_was_received(ran: "Ran") -> Iterator[str]:
         yield f"/api/stats: {ran.stats['tick_failures']} ticks failed"
 
 
-def _memory_is_bounded(ran: "Ran") -> Iterator[str]:
+def _memory_is_bounded(ran: Ran) -> Iterator[str]:
     if ran.rss_peak_bytes > ran.rss_bound_bytes:
         yield f"memory is not bounded: {ran.rss_peak_bytes / MIB:,.0f} MiB, limit {ran.rss_bound_bytes / MIB:,.0f}"
     log_bytes = max(sample.log_bytes for sample in ran.samples)
@@ -60,7 +60,7 @@ def _memory_is_bounded(ran: "Ran") -> Iterator[str]:
         yield "memory grows: the last minute is above the median of the run"
 
 
-def _the_daemon_ends_well(ran: "Ran") -> Iterator[str]:
+def _the_daemon_ends_well(ran: Ran) -> Iterator[str]:
     if ran.exit_status != 0:
         yield f"the daemon's exit status is {ran.exit_status}"
     for line in ran.complaints[:MAX_COMPLAINTS]:
@@ -70,7 +70,7 @@ def _the_daemon_ends_well(ran: "Ran") -> Iterator[str]:
 # The following hold only in a steady run, in which no publisher is killed and no client stalls or leaves.
 
 
-def _publishers_keep_their_rate_and_streams(ran: "Ran") -> Iterator[str]:
+def _publishers_keep_their_rate_and_streams(ran: Ran) -> Iterator[str]:
     if ran.published_s > ran.options.seconds / MIN_RATE_SHARE + LAST_ACK_S:
         yield f"the daemon took {ran.events_per_s:,.0f} events/s instead of {ran.options.rate:,}"
     for node, streams in ran.streams.items():
@@ -81,7 +81,7 @@ def _publishers_keep_their_rate_and_streams(ran: "Ran") -> Iterator[str]:
         yield f"/api/stats: {duplicates} duplicates"
 
 
-def _stats_count_what_was_sent(ran: "Ran") -> Iterator[str]:
+def _stats_count_what_was_sent(ran: Ran) -> Iterator[str]:
     received = {
         "total_events_sent": sum(row.events for row in ran.checked.rows),
         "total_batches_sent": sum(row.batches for row in ran.checked.rows),
@@ -91,7 +91,7 @@ def _stats_count_what_was_sent(ran: "Ran") -> Iterator[str]:
             yield f"/api/stats: {name} is {ran.stats[name]:,}, but all clients together received {count:,}"
 
 
-def _clients_keep_up(ran: "Ran") -> Iterator[str]:
+def _clients_keep_up(ran: Ran) -> Iterator[str]:
     for row in ran.checked.rows:
         if row.gaps:
             yield f"{row.kind}: {row.gaps.total()} gaps"
@@ -104,7 +104,7 @@ _ALWAYS = (_all_events_are_acked_and_stored, _stats_count_what_was_received, _me
 _IF_STEADY = (_publishers_keep_their_rate_and_streams, _stats_count_what_was_sent, _clients_keep_up)
 
 
-def broken_conditions(ran: "Ran") -> list[str]:
+def broken_conditions(ran: Ran) -> list[str]:
     """Return the violations of the whole run."""
     validators = list(_ALWAYS)
     if ran.options.steady:

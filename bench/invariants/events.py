@@ -202,7 +202,7 @@ class Forms:
         """Return the share of all events that a client with this subscription receives."""
         return sum(self.passing(asked)) / (self.nodes * SLOTS)
 
-    def ids_from_json(self, events: bytes) -> "array[int]":
+    def ids_from_json(self, events: bytes) -> array[int]:
         """Return the ids of the events in a received JSON array.
 
         :raises StrayEvent: with the first event that has the wrong content.
@@ -216,12 +216,12 @@ class Forms:
                 event_id = int(number)
                 if expected[event_id >> (_SEQ_BITS - 8) & ~0xFF | event_id & 0xFF] != rest:
                     return self._ids_by_value(events)
-            except (ValueError, IndexError):
+            except ValueError, IndexError:
                 return self._ids_by_value(events)
             ids.append(event_id)
         return ids
 
-    def ids_from_messagepack(self, events: Sequence[Any]) -> "array[int]":
+    def ids_from_messagepack(self, events: Sequence[Any]) -> array[int]:
         """Do the same as ``ids_from_json`` for the undecoded elements of a MessagePack array."""
         ids, expected = array("q"), self._packed
         for raw in events:
@@ -236,7 +236,7 @@ class Forms:
             ids.append(self._id_by_value(msgspec.msgpack.decode(raw)))
         return ids
 
-    def _ids_by_value(self, events: bytes) -> "array[int]":
+    def _ids_by_value(self, events: bytes) -> array[int]:
         """Compare values instead of bytes, because the same values can be encoded in another way."""
         return array("q", map(self._id_by_value, msgspec.json.decode(events)))
 

@@ -36,7 +36,7 @@ class _Asked:
     last_ms: int = -1
 
     @classmethod
-    def of(cls, fields: dict[str, Any], at_us: int, under: Everything, log: Log) -> "_Asked":
+    def of(cls, fields: dict[str, Any], at_us: int, under: Everything, log: Log) -> _Asked:
         """Locate the range, which selects windows by their start."""
         begins, ends = (log.before_start(fields[name]) for name in ("from_ms", "to_ms"))
         due = Place(under.first_at(begins.first), under.first_at(begins.last))

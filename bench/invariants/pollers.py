@@ -70,7 +70,7 @@ class Poller:
             to_ms = self._end_ms or _now_ms() + self._ahead_ms
             try:
                 self._poll(max(self._from_ms, to_ms))
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 pass  # The daemon was killed.
             except RuntimeError as refusal:
                 self.history.faults.append(str(refusal))

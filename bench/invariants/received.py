@@ -102,7 +102,7 @@ def _counts(data: _Data) -> tuple[int, ...]:
     return tuple(data.summary[name] for name in _COUNT_NAMES)
 
 
-def _ids(data: _Data, is_text: bool, forms: Forms) -> "array[int]":
+def _ids(data: _Data, is_text: bool, forms: Forms) -> array[int]:
     if is_text:
         return forms.ids_from_json(bytes(data.events))
     return forms.ids_from_messagepack(_PACKED_EVENTS.decode(data.events))

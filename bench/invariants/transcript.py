@@ -129,6 +129,6 @@ def read(buffer: Buffer) -> Iterator[Record]:
         at += size
 
 
-def ids_of(batch: Batch) -> "array[int]":
+def ids_of(batch: Batch) -> array[int]:
     """Return the ids as numbers."""
     return array("q", batch.ids)

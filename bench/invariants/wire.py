@@ -156,6 +156,6 @@ class Wire:
         try:
             self._protocol.send_close(1000)
             self._flush()
-        except (Closed, InvalidHandshake):
+        except Closed, InvalidHandshake:
             pass
         self._socket.close()

@@ -49,7 +49,7 @@ class Counts:
     size_bytes: int
     gaps: int
     closed: int
-    late_ms: "array[float]"
+    late_ms: array[float]
     windows: list[tuple[int, int]] = field(default_factory=list)
     live_at_ms: list[float | None] = field(default_factory=list)
 

@@ -58,7 +58,7 @@ def _large_and_small_ms() -> tuple[float, float]:
     return large_ms, small_ms
 
 
-def _split_cluster(node_count: int) -> "_Cluster":
+def _split_cluster(node_count: int) -> _Cluster:
     cluster = _Cluster(node_count)
     nodes = range(1, node_count + 1)
     cluster.arrange(nodes[: node_count // 2], nodes[node_count // 2 :])
@@ -76,7 +76,7 @@ def _late_and_early_ms() -> tuple[float, float]:
     return late_ms, early_ms
 
 
-def _slowest_of_cycle_ms(cluster: "_Cluster") -> float:
+def _slowest_of_cycle_ms(cluster: _Cluster) -> float:
     """Kill and start node 2, while node 1 is dead. Return the CPU time of the slowest window."""
     cluster.arrange([3])
     costs_ms = cluster.run(5)

@@ -53,7 +53,7 @@ class Stream:
         "windows",
     )
 
-    def __init__(self, late_ms: "array[float] | None", *, is_watched: bool = False) -> None:
+    def __init__(self, late_ms: array[float] | None, *, is_watched: bool = False) -> None:
         self.late_ms = late_ms
         self.windows: list[tuple[int, int]] | None = [] if is_watched else None
         self.batches = self.size_bytes = self.gaps = 0

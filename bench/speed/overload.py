@@ -145,17 +145,17 @@ class _Progress:
     ticks: float
 
     @classmethod
-    def of(cls, running: Daemon) -> "_Progress":
+    def of(cls, running: Daemon) -> _Progress:
         events = running.stats()["total_events_received"]
         at_s = time.monotonic()
         lines = running.get("/metrics").decode().splitlines()
         ticks = next(line for line in lines if line.startswith("norikv_vizd_tick_duration_seconds_count"))
         return cls(at_s, events, float(ticks.split()[1]))
 
-    def events_per_s(self, earlier: "_Progress") -> float:
+    def events_per_s(self, earlier: _Progress) -> float:
         return (self.events - earlier.events) / (self.at_s - earlier.at_s)
 
-    def tick_ms(self, earlier: "_Progress") -> float:
+    def tick_ms(self, earlier: _Progress) -> float:
         return (self.at_s - earlier.at_s) * 1_000 / (self.ticks - earlier.ticks)
 
 

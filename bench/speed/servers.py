@@ -117,7 +117,7 @@ def _started(name: str, command: list[str]) -> Iterator[Server]:
                 pipe.close()
 
 
-def _port(process: "subprocess.Popen[bytes]") -> int:
+def _port(process: subprocess.Popen[bytes]) -> int:
     assert process.stdout is not None and process.stderr is not None
     with selectors.DefaultSelector() as selector:
         selector.register(process.stdout, selectors.EVENT_READ)

@@ -18,7 +18,7 @@ LONG_S = 3_600.0
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 
 
-async def is_done_within(wait: "asyncio.Future[None]", timeout_s: float) -> bool:
+async def is_done_within(wait: asyncio.Future[None], timeout_s: float) -> bool:
     done, _ = await asyncio.wait([wait], timeout=timeout_s)
     wait.cancel()
     return bool(done)

@@ -656,7 +656,7 @@ class TwistedTests(Cases, TestCase):
     async def rest(self, seconds: float) -> None:
         await deferLater(reactor, seconds)
 
-    def run_with(self, coroutine: Coroutine[Any, Any, None]) -> "Deferred[None]":
+    def run_with(self, coroutine: Coroutine[Any, Any, None]) -> Deferred[None]:
         return ensureDeferred(coroutine)
 
     async def test_a_host_name_may_contain_an_underscore(self) -> None:

@@ -130,7 +130,7 @@ class MemoryLogTests(TestCase):
         self.assertEqual(b",".join(original.chunks), b",".join(window.chunks))
         self.assertEqual([str(facet.kind) for facet in original.facets], [str(facet.kind) for facet in window.facets])
 
-    def check_same_selection(self, original: Window, window: Window, matches: "KindFilter") -> None:
+    def check_same_selection(self, original: Window, window: Window, matches: KindFilter) -> None:
         events = zip(original.facets, original.fragments, strict=True)
         expected = [fragment for facet, fragment in events if matches[facet]]
         original_fragments, original_counts = original.select_events(matches)

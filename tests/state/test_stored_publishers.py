@@ -89,7 +89,7 @@ class Daemon:
         stream = self.registry.streams.get(node)
         return self.registry.mark_silent(stream) if stream else []
 
-    def restarted(self) -> "Daemon":
+    def restarted(self) -> Daemon:
         """Return a daemon that was restored from a keyframe of this one."""
         daemon = Daemon()
         daemon.positions.restore(list(self.positions.keyframe()))

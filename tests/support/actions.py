@@ -2,7 +2,7 @@
 
 from collections.abc import Coroutine
 from itertools import count
-from typing import Any, TypeVar
+from typing import Any
 
 from twisted.internet.defer import Deferred, ensureDeferred
 from twisted.internet.task import Clock
@@ -23,7 +23,6 @@ from vizd.ingest.registry import Registry
 START_MS = 1_765_000_000_000
 HOUR_MS = 3_600_000
 
-T = TypeVar("T")
 _numbers = count(1)
 
 
@@ -81,7 +80,7 @@ class ActingDaemon:
         publisher = PublisherId(node, f"db-{node}", 1)
         self.inbox.append_mark(PublisherMark(publisher, 1, 0, connected=connected, end="" if connected else "closed"))
 
-    def run(self, action: Coroutine[Any, Any, T]) -> Deferred[T]:
+    def run[T](self, action: Coroutine[Any, Any, T]) -> Deferred[T]:
         """Start an action, and let two windows' time pass."""
         result = ensureDeferred(action)
         self.wait(0.1)

@@ -105,7 +105,9 @@ class WatchTests(SharedCase):
         daemon.wait_until(lambda: open_troubles(daemon) == [f"The address 127.0.0.1:{closed} refuses connections"])
 
     def test_each_wrong_address_has_one_finding_that_closes_by_itself(self) -> None:
-        good, closed, other, twin, no_http = map(self.node, ("db-1", "db-2", "db-3", "db-1", "db-4"), range(5))
+        good, closed, other, twin, no_http = map(
+            self.node, ("db-1", "db-2", "db-3", "db-1", "db-4"), range(5), strict=True
+        )
         closed.stop()
         twin.stop()
         view, other.view = other.view, b"\xff"

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from twisted.internet.defer import Deferred, ensureDeferred
 from twisted.internet.task import Clock, deferLater
@@ -28,8 +28,6 @@ from vizd.web.endpoints.history import HistoryEndpoint
 from vizd.web.open_ranges import MAX_LONG_WAITS, STORE_TIMEOUT_S
 from vizd.web.site import Root
 
-T = TypeVar("T")
-
 START_MS = 1_765_000_000_000
 HOUR_MS = 3_600_000
 
@@ -41,7 +39,7 @@ class SlowDisk(InlineWorker):
         self._clock = clock
         self.delay_s = delay_s
 
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
+    def run[T](self, job: Callable[[], T]) -> Deferred[T]:
         return deferLater(self._clock, self.delay_s(), job)
 
 

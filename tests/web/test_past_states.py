@@ -72,7 +72,7 @@ class Case(SynchronousTestCase):
         for number in range(windows):
             self.log.add(busy(number))
 
-    def ask(self, position: Position) -> "Deferred[View]":
+    def ask(self, position: Position) -> Deferred[View]:
         return ensureDeferred(self.instants.view_at(position))
 
     def at(self, position: Position) -> View:

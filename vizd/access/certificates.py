@@ -58,7 +58,7 @@ def parse_certificates(text: str) -> list[x509.Certificate]:
     """The same as ``read_certificates``, for the text of a file."""
     try:
         return x509.load_pem_x509_certificates(text.encode())
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         raise ValueError(f"it contains no certificate, or a damaged one; {_CERTIFICATE_ADVICE}") from None
 
 

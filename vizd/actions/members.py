@@ -29,14 +29,14 @@ class ClusterMember:
     label: str
     is_talking: bool
     heard_ms_ago: int | None = None
-    displaced: "ClusterMember | None" = None
+    displaced: ClusterMember | None = None
 
     @property
     def names(self) -> tuple[str, str, str]:
         """Its number, name and label."""
         return str(self.publisher.node), self.publisher.name, self.label
 
-    def is_same_node(self, other: "ClusterMember") -> bool:
+    def is_same_node(self, other: ClusterMember) -> bool:
         """Return whether both have the same number and name, whichever processes they are."""
         return (self.publisher.node, self.publisher.name) == (other.publisher.node, other.publisher.name)
 

@@ -81,7 +81,7 @@ def grpc_token(options: CommonOptions, publish_token_file: Path | None) -> Token
 
 def grpc_credentials(
     options: CommonOptions, tls_cert: Path | None = None, tls_key: Path | None = None
-) -> "grpc.ChannelCredentials | None":
+) -> grpc.ChannelCredentials | None:
     """Return the TLS credentials for the gRPC port; ``None`` without ``--ca``, for a connection without encryption.
 
     :raises click.UsageError: a client certificate is given without ``--ca``.
@@ -99,7 +99,7 @@ class OperatorAccess(NamedTuple):
 
     target: str
     token: Token | None
-    credentials: "grpc.ChannelCredentials | None"
+    credentials: grpc.ChannelCredentials | None
 
 
 def operator_access(

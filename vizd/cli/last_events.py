@@ -36,7 +36,7 @@ LAST_TYPE = _EventCountType(1, MAX_LAST)
 """The type of ``--last``."""
 
 
-async def newest_items(items: AsyncGenerator[HistoryItem, None], count: int) -> AsyncGenerator[HistoryItem, None]:
+async def newest_items(items: AsyncGenerator[HistoryItem], count: int) -> AsyncGenerator[HistoryItem]:
     """Yield the last items of a history, with at most ``count`` events. The totals count only these.
 
     The daemon sends whole windows, so its answer can have more.

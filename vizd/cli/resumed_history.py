@@ -20,7 +20,7 @@ _MISSING_FIELDS = ("lost", "truncated", "unrecorded")
 
 async def resumed_history(
     api: Api, filter_lists: dict[str, Any], *, from_ms: int | None, to_ms: int | None, limit: int | None
-) -> AsyncGenerator[HistoryItem, None]:
+) -> AsyncGenerator[HistoryItem]:
     """Yield the items of ``Api.history``, and continue after the last one if the connection is lost.
 
     Only a request that has advanced in the range is followed by another one, so the range limits their number.
@@ -75,9 +75,7 @@ class _Progress:
         return self.event_count + len(item["events"]) > self.limit
 
 
-async def _remaining_items(
-    api: Api, filter_lists: dict[str, Any], progress: _Progress
-) -> AsyncGenerator[HistoryItem, None]:
+async def _remaining_items(api: Api, filter_lists: dict[str, Any], progress: _Progress) -> AsyncGenerator[HistoryItem]:
     """Yield the items after ``progress``, which the caller advances, and then the totals of the whole history."""
     # The first answer can have windows after ``end_ms``.
     to_ms = max(progress.reached_ms, progress.end_ms)

@@ -6,7 +6,7 @@ import select
 import signal
 import sys
 from collections.abc import Callable, Coroutine
-from typing import Any, NoReturn, TypeVar, cast
+from typing import Any, NoReturn, cast
 
 import click
 
@@ -28,8 +28,6 @@ CANCEL_TIMEOUT_S = 2
 """After SIGTERM or SIGHUP, a command has this long to end by itself. Then the process exits anyway, because a command
 can't be cancelled while it is blocked in a write to a full pipe."""
 
-_Result = TypeVar("_Result")
-
 
 def exit_with_error(text: str, status: int = 1) -> NoReturn:
     """Print an error as one line on standard error, and exit."""
@@ -37,7 +35,7 @@ def exit_with_error(text: str, status: int = 1) -> NoReturn:
     sys.exit(status)
 
 
-def run_to_end(work: Coroutine[Any, Any, _Result], *, is_endless: bool = False, error_status: int = 1) -> _Result:
+def run_to_end[Result](work: Coroutine[Any, Any, Result], *, is_endless: bool = False, error_status: int = 1) -> Result:
     """Run ``work``, and return its result. After a signal or a closed pipe, exit the process without a message.
 
     A ``DaemonError``, ``ValueError``, ``KeyError`` or ``OSError`` is printed, and the process exits with
@@ -72,7 +70,7 @@ def run_to_end(work: Coroutine[Any, Any, _Result], *, is_endless: bool = False, 
     return result
 
 
-async def _until_reader_is_gone(work: Coroutine[Any, Any, _Result]) -> _Result:
+async def _until_reader_is_gone[Result](work: Coroutine[Any, Any, Result]) -> Result:
     """Run ``work``, and cancel it when the reader of standard output ends, without waiting for a write to fail.
 
     :raises BrokenPipeError: the reader has ended.
@@ -120,7 +118,7 @@ class _StopSignals:
         if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
             self._numbers.append(signal.SIGHUP)
 
-    async def run(self, work: Coroutine[Any, Any, _Result]) -> _Result:
+    async def run[Result](self, work: Coroutine[Any, Any, Result]) -> Result:
         """Run ``work``, until one of the signals cancels it."""
         task = _current_task()
         for number in self._numbers:

@@ -149,9 +149,10 @@ def wrapped_rows(rows: Iterable[Sequence[str]], width: int) -> list[str]:
 
     texts = []
     for row in table:
-        wrapped_cells = map(_wrap_cell, row, widths)
+        wrapped_cells = map(_wrap_cell, row, widths, strict=False)
         lines = [
-            _SEPARATOR.join(map(_pad, parts, widths)).rstrip() for parts in zip_longest(*wrapped_cells, fillvalue="")
+            _SEPARATOR.join(map(_pad, parts, widths, strict=False)).rstrip()
+            for parts in zip_longest(*wrapped_cells, fillvalue="")
         ]
         texts.append("\n".join(lines))
     return texts

@@ -124,7 +124,7 @@ class _TimeType(click.ParamType):  # type: ignore[type-arg] # Only generic since
             return self._parse(text)
         except AmbiguousUnit as error:
             self.fail(f"{quote}: {error}", param, ctx)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             self.fail(f"{quote}: use {self._forms}", param, ctx)
 
 

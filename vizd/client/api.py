@@ -148,7 +148,7 @@ class Api:
         """Return ``/api/incidents/ID``: an incident, even a merged or archived one, and its parts in the archive."""
         return await self._http.get_map(_incident_path(incident_id), {})
 
-    def incident_file(self, incident_id: str, *, part: str | None = None) -> AsyncGenerator[bytes, None]:
+    def incident_file(self, incident_id: str, *, part: str | None = None) -> AsyncGenerator[bytes]:
         """Yield the incident file of one incident in pieces, as they arrive. ``vizctl replay`` can read it.
 
         A caller that may stop early has to close the generator, for example with ``contextlib.aclosing``.
@@ -158,7 +158,7 @@ class Api:
         """
         return self._http.get_pieces(f"{_incident_path(incident_id)}/file", {"part": part})
 
-    def export_file(self, *, from_ms: int | None = None, to_ms: int | None = None) -> AsyncGenerator[bytes, None]:
+    def export_file(self, *, from_ms: int | None = None, to_ms: int | None = None) -> AsyncGenerator[bytes]:
         """Yield the incident file of a time range in pieces, as ``incident_file`` does."""
         return self._http.get_pieces("/api/export", {"from": from_ms, "to": to_ms})
 
@@ -214,7 +214,7 @@ class Api:
         shards: Iterable[int | str] = (),
         limit: int | None = None,
         last: int | None = None,
-    ) -> AsyncGenerator[dict[str, Any], None]:
+    ) -> AsyncGenerator[dict[str, Any]]:
         """Yield the items of ``/api/history`` as they arrive, so the answer can be larger than the memory.
 
         A caller that may stop early has to close the generator: ``async with aclosing(api.history()) as items``.

@@ -194,7 +194,7 @@ def _parse_refusal(body: bytes) -> tuple[str | None, str | None]:
     try:
         refusal = json.loads(body)["error"]
         return str(refusal["code"]), str(refusal["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None, None
 
 

@@ -18,7 +18,7 @@ EXIT_FLUSH_S = 2.0
 
 
 class _Flushable(Protocol):
-    def begin_exit_flush(self, timeout_s: float) -> "Future[bool] | None":
+    def begin_exit_flush(self, timeout_s: float) -> Future[bool] | None:
         """Start to flush, without waiting; ``None``: there is nothing to wait for."""
 
     def warn_of_abandoned_events(self) -> None:

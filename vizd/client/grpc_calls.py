@@ -1,7 +1,6 @@
 """What all calls to the gRPC port of a daemon have in common: the channel, the token, and the wait for an answer."""
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 import grpc
 import grpc.aio
@@ -32,7 +31,6 @@ _POLL_S = 0.1
 
 ChannelOption = tuple[str, int | str]
 Metadata = tuple[tuple[str, str], ...]
-_Response = TypeVar("_Response", bound=Message)
 
 
 def channel_options(tls_name: str | None = None, proxy: str | None = None) -> list[ChannelOption]:
@@ -87,16 +85,16 @@ def call_metadata(token: Token | None) -> Metadata:
         raise DaemonError(f"UNAUTHENTICATED: {error}") from None
 
 
-def call_daemon(
+def call_daemon[Response: Message](
     target: str,
     method: str,
     request: Message,
-    response_type: type[_Response],
+    response_type: type[Response],
     *,
     token: Token | None,
     credentials: grpc.ChannelCredentials | None,
     is_cancelled: Callable[[], bool] = lambda: False,
-) -> _Response:
+) -> Response:
     """Call a method on a connection of its own, and block until it is answered.
 
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.

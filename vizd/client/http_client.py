@@ -97,13 +97,13 @@ class HttpClient:
                 return report
         raise from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
 
-    async def get_pieces(self, path: str, parameters: Parameters) -> AsyncGenerator[bytes, None]:
+    async def get_pieces(self, path: str, parameters: Parameters) -> AsyncGenerator[bytes]:
         """Yield the body of an answer in pieces, as they arrive."""
         async with self._request(path, parameters) as (_, pieces):
             async for piece in pieces:
                 yield piece
 
-    async def get_items(self, path: str, parameters: Parameters) -> AsyncGenerator[dict[str, Any], None]:
+    async def get_items(self, path: str, parameters: Parameters) -> AsyncGenerator[dict[str, Any]]:
         """Yield the JSON object in each line of an answer, as it arrives."""
         url = self.url(path)
         async with (
@@ -173,7 +173,7 @@ class HttpClient:
         except ssl.SSLError as error:
             raise _late_tls_error(url, error) from None
 
-    async def _read_pieces(self, response: httpx.Response, is_costly: bool) -> AsyncGenerator[bytes, None]:
+    async def _read_pieces(self, response: httpx.Response, is_costly: bool) -> AsyncGenerator[bytes]:
         pieces = response.aiter_bytes()
         while True:
             async with self._while_daemon_lives(is_costly):
@@ -306,7 +306,7 @@ async def _read_refusal(url: str, response: httpx.Response, pieces: AsyncIterato
     return from_refusal(url, response.status_code, body, headers.get("Retry-After"), headers.get("Location", ""))
 
 
-async def _read_lines(url: str, pieces: AsyncIterator[bytes], max_bytes: int) -> AsyncGenerator[bytes, None]:
+async def _read_lines(url: str, pieces: AsyncIterator[bytes], max_bytes: int) -> AsyncGenerator[bytes]:
     """Yield the lines of a body. Unlike ``aiter_lines`` of httpx, this limits the size of a line."""
     unfinished = bytearray()
     async for piece in pieces:

@@ -73,7 +73,7 @@ class _ThreadBlocked(Exception):
     """The publisher's thread does not continue, for example because it waits for a lock that the caller holds."""
 
 
-def _wait_for_result(future: "Future[bool]", timeout_s: float | None) -> bool:
+def _wait_for_result(future: Future[bool], timeout_s: float | None) -> bool:
     """Return the result of a call on the thread that has this timeout; ``None`` stands for none.
 
     :raises _ThreadBlocked: the result is overdue. The call is cancelled then.
@@ -172,7 +172,7 @@ class LifeCycle:
 
     # The calls of ``exit_flush``. The state stays, so that a later ``atexit`` handler can still emit and close.
 
-    def begin_exit_flush(self, timeout_s: float) -> "Future[bool] | None":
+    def begin_exit_flush(self, timeout_s: float) -> Future[bool] | None:
         """Return a flush or a late close that is in progress; ``None``: there is nothing to wait for."""
         can_flush = self._state is _State.RUNNING and self._has_running_thread
         if can_flush and not self._outbox.is_empty:
@@ -244,7 +244,7 @@ class LifeCycle:
         # ``_send_on_new_thread`` may replace the thread before the callback runs.
         own_thread = self._thread if self._owns_thread else None
 
-        def finish(closing: "Future[bool]") -> None:
+        def finish(closing: Future[bool]) -> None:
             if own_thread is not None:
                 own_thread.stop()
             # After ``cancel``, a further ``close`` does not connect again.
@@ -257,7 +257,7 @@ class LifeCycle:
         self._late_close.add_done_callback(finish)
         self._thread.delay_stop(self._late_close)
 
-    def _close_after_late_close(self, late_close: "Future[bool]", timeout_s: float | None) -> bool:
+    def _close_after_late_close(self, late_close: Future[bool], timeout_s: float | None) -> bool:
         """Wait for CLOSED_LATE, and send what is left, as a program expects after its signal handler."""
         limit_s = math.inf if timeout_s is None else timeout_s
         deadline_s = time.monotonic() + limit_s

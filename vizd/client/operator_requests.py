@@ -6,7 +6,6 @@ cannot be read, if no daemon answers, or if it refuses the request.
 """
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 import grpc
 from google.protobuf.message import Message
@@ -29,8 +28,6 @@ __all__ = ["request_end_of_silences", "request_forget", "request_silence"]
 FORGET_METHOD = f"{SERVICE}/ForgetNode"
 BEGIN_SILENCE_METHOD = f"{SERVICE}/BeginSilence"
 END_SILENCES_METHOD = f"{SERVICE}/EndSilences"
-
-_Response = TypeVar("_Response", bound=Message)
 
 
 def request_forget(
@@ -68,15 +65,15 @@ def request_end_of_silences(target: str, token: Token | None, credentials: grpc.
     return response.count
 
 
-def _call(
+def _call[Response: Message](
     target: str,
     method: str,
     request: Message,
-    response_type: type[_Response],
+    response_type: type[Response],
     *,
     token: Token | None,
     credentials: grpc.ChannelCredentials | None,
-) -> _Response:
+) -> Response:
     """The same as ``call_daemon``, but a failed call raises a ``DaemonError`` for the operator."""
     try:
         return call_daemon(target, method, request, response_type, token=token, credentials=credentials)

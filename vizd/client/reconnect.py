@@ -53,7 +53,7 @@ class _Port(NamedTuple):
         try:
             transport, _ = await loop.create_connection(asyncio.Protocol, self.host, self.number)
         # The other two are raised for a number above 65535, and for a host name with an empty or overlong part.
-        except (OSError, OverflowError, UnicodeError):
+        except OSError, OverflowError, UnicodeError:
             return False
         transport.close()
         return True

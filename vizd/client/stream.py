@@ -144,7 +144,7 @@ class PublishStream:
         try:
             await self._exchange_messages(hello, on_welcome)
         # gRPC raises InvalidStateError for a write to a call that has ended.
-        except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
+        except grpc.aio.AioRpcError, asyncio.InvalidStateError:
             code, details = await self._status.wait(END_OF_STREAM_TIMEOUT_S)
             if code is grpc.StatusCode.OK:
                 raise _ended_by_daemon() from None

@@ -146,7 +146,7 @@ class _Connect(connect):
             return exc
         try:
             target = super().process_redirect(exc)
-        except (InvalidURI, LookupError, ValueError):
+        except InvalidURI, LookupError, ValueError:
             # ``Location`` is not a WebSocket URL, occurs twice, or has an invalid host or port.
             return exc
         if isinstance(target, Exception):

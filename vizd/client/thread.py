@@ -9,7 +9,7 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc.aio
 
@@ -30,7 +30,6 @@ _GRPC_END_S = 1.0
 """The longest wait of a fork for these threads. They do not end while the program has another use for gRPC."""
 _GRPC_END_CHECK_S = 0.01
 
-_T = TypeVar("_T")
 
 _lingering_threads: set[threading.Thread] = set()
 """The threads that are stopped, but whose event loop is still open."""
@@ -127,7 +126,7 @@ class PublisherThread:
             if not self.is_current:
                 self._ended.wait(_MAX_END_S)
 
-    def delay_stop(self, future: "Future[Any]") -> None:
+    def delay_stop(self, future: Future[Any]) -> None:
         """Let a call of ``submit`` finish even if ``stop`` is called meanwhile. The call needs a timeout of its own."""
         self._delaying_stop.add(future)
         future.add_done_callback(self._delaying_stop.discard)
@@ -162,7 +161,7 @@ class PublisherThread:
         """Whether the thread is started in this process, and not stopped."""
         return self._thread is not None and self._thread.is_alive() and not self._ended.is_set()
 
-    def submit(self, coroutine: Coroutine[Any, Any, _T]) -> "Future[_T]":
+    def submit[T](self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
         """Run ``coroutine`` on the event loop, and return a future for other threads.
 
         :raises RuntimeError: the thread does not run, or the call is from this thread, where a wait for the future

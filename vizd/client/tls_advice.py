@@ -55,7 +55,7 @@ VIZCTL_TERMS_WITHOUT_CERTIFICATE = VIZCTL_TERMS._replace(
 class TlsAdvice:
     """Adds advice to the errors of connections with the same settings, until a daemon has accepted one of them."""
 
-    def __init__(self, terms: TlsTerms | None, credentials: "grpc.ChannelCredentials | None") -> None:
+    def __init__(self, terms: TlsTerms | None, credentials: grpc.ChannelCredentials | None) -> None:
         """
         :param terms: ``None``: give no advice, as for the daemon's own publishers.
         :param credentials: those of the connections; ``None``: no TLS.

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 __all__ = ["check_combinations"]
 
 
-def check_combinations(config: "Config", given_options: Sequence[Option]) -> None:
+def check_combinations(config: Config, given_options: Sequence[Option]) -> None:
     """Raise a ``ConfigError`` for the first such combination.
 
     :param given_options: those that the command line or the environment has.
@@ -26,12 +26,12 @@ def check_combinations(config: "Config", given_options: Sequence[Option]) -> Non
     _check_operators(config)
 
 
-def _check_ports(config: "Config") -> None:
+def _check_ports(config: Config) -> None:
     if config.port != 0 and config.port == config.grpc_port:
         raise ConfigError(f"--port and --grpc-port are both {config.port}: use two different ports")
 
 
-def _check_storage(config: "Config") -> None:
+def _check_storage(config: Config) -> None:
     if config.redis_url and config.data_dir:
         raise ConfigError("--redis-url and --data-dir cannot be combined: use one of them")
     has_stored_log = config.redis_url or config.data_dir
@@ -53,7 +53,7 @@ def _check_storage(config: "Config") -> None:
         raise ConfigError("only one of --redis-cert and --redis-key is given: use both, or neither")
 
 
-def _check_archive(config: "Config", given_options: Sequence[Option]) -> None:
+def _check_archive(config: Config, given_options: Sequence[Option]) -> None:
     if config.archive_dir is not None or config.keep_incidents_days == 0:
         return
     for option in given_options:
@@ -64,7 +64,7 @@ def _check_archive(config: "Config", given_options: Sequence[Option]) -> None:
             )
 
 
-def _check_tls(config: "Config") -> None:
+def _check_tls(config: Config) -> None:
     if config.tls_cert and not config.tls_key:
         raise ConfigError("--tls-cert is given and --tls-key is not: use both, or neither")
     if config.tls_key and not config.tls_cert:
@@ -80,7 +80,7 @@ def _check_tls(config: "Config") -> None:
             raise ConfigError(f"--tls-key: {str(config.tls_key)!r} is wrong: {error}") from None
 
 
-def _check_own_publishers(config: "Config") -> None:
+def _check_own_publishers(config: Config) -> None:
     """Check that a demo or a watcher in the daemon's own process can connect to its gRPC port."""
     if config.demo and config.demo_file:
         raise ConfigError("--demo and --demo-file cannot be combined: use one of them")
@@ -108,7 +108,7 @@ def _check_own_publishers(config: "Config") -> None:
             )
 
 
-def _check_access(config: "Config") -> None:
+def _check_access(config: Config) -> None:
     """Check that viewers cannot publish, and that other machines need a token or a certificate on each port."""
     # ``--tls-client-ca`` protects only the gRPC port. The certificate of the server encrypts, and keeps nobody out.
     is_grpc_protected = config.publish_token_file is not None or config.tls_client_ca is not None
@@ -140,7 +140,7 @@ def _check_access(config: "Config") -> None:
     )
 
 
-def _check_operators(config: "Config") -> None:
+def _check_operators(config: Config) -> None:
     """Check that no viewer and no node has the token of an operator."""
     if config.operator_token_file is None:
         return
@@ -155,6 +155,6 @@ def _check_operators(config: "Config") -> None:
         raise ConfigError(f"--operator-token-file: {error}") from None
 
 
-def _is_exposed(addresses: tuple[str, ...], config: "Config") -> bool:
+def _is_exposed(addresses: tuple[str, ...], config: Config) -> bool:
     """Return whether other machines can reach a port on these addresses, directly or through a proxy."""
     return bool(config.trusted_proxies) or any(not ipaddress.ip_address(address).is_loopback for address in addresses)

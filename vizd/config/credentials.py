@@ -77,13 +77,13 @@ class Credentials:
     redis_ca: Sequence[X509] | None
     warnings: Sequence[str]
     grpc_problem: str | None
-    receivers_files: Sequence["ReceiversFile"] = ()
+    receivers_files: Sequence[ReceiversFile] = ()
     redis_certificate: ClientCertificate | None = None
     certificates: Sequence[Renewable] = ()
     operators: OperatorFile | None = None
 
     @classmethod
-    def read(cls, config: Config) -> "Credentials":
+    def read(cls, config: Config) -> Credentials:
         """Read the files that ``config`` names.
 
         :raises ValueError: a file has become invalid since ``config`` was read; the message names it.
@@ -181,7 +181,7 @@ def _read_redis_certificate(cert: Path | None, key: Path | None) -> ClientCertif
         return ClientCertificate("--redis-cert", cert, key)
 
 
-def _read_receivers(paths: Sequence[Path], cluster_name: str) -> Sequence["ReceiversFile"]:
+def _read_receivers(paths: Sequence[Path], cluster_name: str) -> Sequence[ReceiversFile]:
     if not paths:
         return []
     from vizd.config.followed_receivers import ReceiversFile

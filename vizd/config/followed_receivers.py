@@ -55,7 +55,7 @@ class ReceiversFile(Reloadable):
     def _known_stamp(self) -> tuple[int, ...] | None:
         try:
             return self.stamp()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def _read(self) -> bytes | str:

@@ -326,7 +326,7 @@ class Config:
         return replace(self.insight_config, replication_factor=self.replication_factor, forget_after_ms=forget_after_ms)
 
     @classmethod
-    def read(cls, options: Mapping[str, Any], environment: Mapping[str, str], given: _Given | None = None) -> "Config":
+    def read(cls, options: Mapping[str, Any], environment: Mapping[str, str], given: _Given | None = None) -> Config:
         """Read and check all options.
 
         :param options: texts of the command line; ``None`` if an option is not given.

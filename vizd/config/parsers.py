@@ -149,7 +149,7 @@ def _is_http_url(text: str) -> bool:
         return False
 
 
-def thresholds_file(name: str) -> "Thresholds":
+def thresholds_file(name: str) -> Thresholds:
     """Return the thresholds in a JSON file."""
     from vizd.diagnosis.findings.thresholds import parse_thresholds
 
@@ -185,7 +185,7 @@ def directory(name: str) -> Path:
     try:
         # Since Python 3.14, ``Path.exists`` hides all errors.
         is_other_file = not stat.S_ISDIR(path.stat().st_mode)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         is_other_file = False
     except OSError as error:
         raise ValueError(f"it can't be accessed ({describe_read_error(error)}); use another directory") from None

@@ -11,20 +11,20 @@ if TYPE_CHECKING:
 __all__ = ["setting_warnings"]
 
 
-def setting_warnings(config: "Config") -> Iterator[str]:
+def setting_warnings(config: Config) -> Iterator[str]:
     """Yield a line for each one. This reads the files of certificates and receivers."""
     yield from _allowed_host_warnings(config)
     yield from _certificate_warnings(config)
     yield from _receiver_warnings(config)
 
 
-def _allowed_host_warnings(config: "Config") -> Iterator[str]:
+def _allowed_host_warnings(config: Config) -> Iterator[str]:
     for host in sorted(config.allowed_hosts):
         if host.startswith(".") or host in WILDCARDS:
             yield f"--allowed-hosts: {host!r} is not a wildcard: list each name or address that clients use"
 
 
-def _certificate_warnings(config: "Config") -> Iterator[str]:
+def _certificate_warnings(config: Config) -> Iterator[str]:
     for path, effect in (
         (config.tls_cert, "clients that check it cannot connect"),
         (config.tls_client_ca, "clients that check it cannot connect"),
@@ -39,7 +39,7 @@ def _certificate_warnings(config: "Config") -> Iterator[str]:
             yield f"{warning}: {effect}"
 
 
-def _receiver_warnings(config: "Config") -> Iterator[str]:
+def _receiver_warnings(config: Config) -> Iterator[str]:
     if config.notify_file is None:
         return
     from vizd.diagnosis.notify.receivers_file import read_all_receivers

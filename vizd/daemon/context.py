@@ -32,7 +32,7 @@ class Context:
     reactor: IDaemonReactor
     monotonic: Callable[[], float]
     wall_ms: Callable[[], int]
-    shared: "SharedLog | None"
+    shared: SharedLog | None
     inbox: Inbox = field(default_factory=Inbox)
     registry: Registry = field(default_factory=Registry)
     refusals: Counter[str] = field(default_factory=Counter)

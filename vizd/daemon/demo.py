@@ -110,7 +110,7 @@ class DemoFile:
         self._replay_future = self._replay.start()
 
         # The thread of the replay calls this at the end of the file.
-        def on_done(future: "Future[None]") -> None:
+        def on_done(future: Future[None]) -> None:
             file.close()
             if not future.cancelled():
                 self._reactor.callFromThread(self._log_result, incident, self._replay, future.exception())

@@ -6,7 +6,6 @@ kept counts against a limit. ``loaded_file`` takes the second step.
 
 from collections import defaultdict
 from collections.abc import Generator
-from typing import TypeVar
 
 import msgspec
 
@@ -27,8 +26,7 @@ __all__ = ["FileContent", "Steps"]
 _CHUNK_BYTES = 500
 """The memory for the Python objects of a chunk or a piece, beside its content."""
 
-T = TypeVar("T")
-Steps = Generator[None, None, T]
+type Steps[T] = Generator[None, None, T]
 """Work that yields every few milliseconds, so that the reactor can run in between, and then returns its result."""
 
 
@@ -69,7 +67,7 @@ class FileContent:
         if self._used_bytes > self._max_bytes:
             raise too_large(self._max_bytes)
 
-    def items(self, chunk: PackedChunk, item_type: type[T]) -> list[T]:
+    def items[T](self, chunk: PackedChunk, item_type: type[T]) -> list[T]:
         """Return the items of a chunk. If they are invalid, report this and return none."""
         try:
             return chunk.items(item_type)

@@ -209,7 +209,7 @@ def _is_complete(pieces: list[bytes]) -> bool:
         version = pieces[0][0]
         for _ in KeyframeCodec[object](version, list[msgspec.Raw]).decode_pieces(pieces):
             pass
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return False
     return True
 

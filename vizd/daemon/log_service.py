@@ -85,7 +85,7 @@ def open_log(
     return log
 
 
-def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
+def _restore_folds(folds: Folds, log: DiskLog, max_age_ms: int) -> None:
     """Restore the folds from the newest keyframe of the log, and give them the windows after it."""
     with log.open_restored_history() as history:
         if history.has_keyframe:

@@ -32,7 +32,7 @@ def find_malloc_trim() -> Callable[[int], object] | None:
         import ctypes
 
         return getattr(ctypes.CDLL(None), "malloc_trim", None)
-    except (ImportError, MemoryError, OSError, TypeError):
+    except ImportError, MemoryError, OSError, TypeError:
         return None
 
 

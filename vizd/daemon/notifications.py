@@ -32,7 +32,7 @@ _FOLD_FAILURE_MS = 60_000
 """After an error in a fold, the heartbeat is withheld for this time. An error that keeps recurring thus stops it."""
 
 
-def create_memory(config: Config, reactor: IThreadedReactor) -> "Memory":
+def create_memory(config: Config, reactor: IThreadedReactor) -> Memory:
     """Return where a process with a log in Redis records its notifications, apart from Redis.
 
     It sends its own alarms while Redis is down. So only a file can tell the next process that they are open.
@@ -58,8 +58,8 @@ def create_notifier(
     folds: Folds,
     staleness: StalenessMonitor,
     expiries: Callable[[], Sequence[Expiry]],
-    memory: "Memory | None",
-) -> "Notifier | None":
+    memory: Memory | None,
+) -> Notifier | None:
     """Return the service that sends messages about incidents; ``None`` if there are no receivers.
 
     :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
@@ -113,8 +113,8 @@ def _digest_of_rules(folds: Folds) -> str:
 
 
 def create_heartbeat(
-    context: Context, folds: Folds, staleness: StalenessMonitor, status: DaemonStatus, notifier: "Notifier | None"
-) -> "Heartbeat | None":
+    context: Context, folds: Folds, staleness: StalenessMonitor, status: DaemonStatus, notifier: Notifier | None
+) -> Heartbeat | None:
     """Return the service that requests ``--heartbeat-url`` while the daemon works; ``None`` without this option."""
     if context.config.heartbeat_url is None:
         return None
@@ -125,7 +125,7 @@ def create_heartbeat(
 
 
 def _find_problem(
-    folds: Folds, staleness: StalenessMonitor, status: DaemonStatus, notifier: "Notifier | None"
+    folds: Folds, staleness: StalenessMonitor, status: DaemonStatus, notifier: Notifier | None
 ) -> str | None:
     """Return why the daemon can't store, judge or notify, as a clause; ``None`` if it can."""
     if staleness.current is not None:

@@ -49,7 +49,7 @@ async def open_file(
     reactor: IThreadedReactor,
     wait: Callable[[], Awaitable[object]],
     max_bytes: int = MAX_FILE_BYTES,
-) -> "OpenedFile":
+) -> OpenedFile:
     """Load a file in slices of a few milliseconds, and return it ready to be served.
 
     :param admission: decides which requests are accepted.

@@ -41,7 +41,7 @@ class Signals:
     thread also reads the signals, from the descriptor to which Python writes their numbers at once.
     """
 
-    def __init__(self, reactor: "IDaemonReactor", on_stop: Callable[[], object]) -> None:
+    def __init__(self, reactor: IDaemonReactor, on_stop: Callable[[], object]) -> None:
         """Create it before the log output installs its handlers.
 
         :param on_stop: is called once, in any thread, when a signal starts the drain.

@@ -100,9 +100,9 @@ class BlockHeader:
         before: Position,
         latest_before_ms: int,
         origins: Sequence[str],
-        starts: "array[int]",
-        ends: "array[int]",
-        counts_by_type: "array[int]",
+        starts: array[int],
+        ends: array[int],
+        counts_by_type: array[int],
         everything: WindowContents,
         common: WindowContents,
         memory_bytes: int,
@@ -220,7 +220,7 @@ class FacetSummary:
             digits[index] = _DIGIT_ONE
         self._mask = int(digits[::-1], 2)
 
-    def without(self, other: "FacetSummary") -> "FacetSummary":
+    def without(self, other: FacetSummary) -> FacetSummary:
         """Return the summary without some types.
 
         :param other: the summary of all events of these types.
@@ -266,7 +266,7 @@ def _shards_of(summary: FacetSummary) -> frozenset[int | None]:
 class UnpackedEvents:
     """The events of a block. Their JSON and their facets are each decompressed when they are first needed."""
 
-    def __init__(self, packed: "PackedEvents") -> None:
+    def __init__(self, packed: PackedEvents) -> None:
         self._packed = packed
         # Where in ``_text`` and in ``_facets`` each window starts, and where the last one ends.
         self._text_offsets = list(accumulate(packed.sizes, initial=0))
@@ -279,7 +279,7 @@ class UnpackedEvents:
         return decompress(self._packed.events)
 
     @cached_property
-    def _facets(self) -> "array[int]":
+    def _facets(self) -> array[int]:
         indexes = array("I")
         indexes.frombytes(decompress(self._packed.facets))
         return indexes
@@ -349,7 +349,7 @@ class UnpackedEvents:
                     offsets.append(start // len(pattern))
         return sorted(offsets)
 
-    def facet_indexes(self, index: int) -> "array[int]":
+    def facet_indexes(self, index: int) -> array[int]:
         """Return for each event of the window with this index where its facet is in the table."""
         return self._facets[self._facet_offsets[index] : self._facet_offsets[index + 1]]
 
@@ -366,11 +366,11 @@ class PackedEvents:
 
     events: bytes
     facets: bytes
-    sizes: "array[int]"
-    counts: "array[int]"
+    sizes: array[int]
+    counts: array[int]
 
     @classmethod
-    def pack(cls, events: Sequence[Sequence[bytes]], facets: Sequence[Sequence[int]]) -> "PackedEvents":
+    def pack(cls, events: Sequence[Sequence[bytes]], facets: Sequence[Sequence[int]]) -> PackedEvents:
         """Compress events.
 
         :param events: the events of each window, as in ``Window.chunks``.
@@ -440,7 +440,7 @@ class Block(BlockHeader):
     @classmethod
     def from_windows(
         cls, before: Position, windows: Sequence[Window], table: FacetTable, latest_before_ms: int = 0
-    ) -> "Block":
+    ) -> Block:
         """Compress ``windows``, and add their facets to ``table``.
 
         :param before: the position before the first window.

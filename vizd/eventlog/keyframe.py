@@ -5,7 +5,6 @@ only the fold knows. The pieces are made and compressed a few at a time, so that
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeVar
 
 from vizd.eventlog.window import START, Position
 from vizd.eventlog.zstd import compress_with_checksum, decompress
@@ -16,8 +15,6 @@ STATE = "state"
 """The name of the part with the newest event of each key. ``ILog.read_keyframe`` returns only this part."""
 _PIECE_OVERHEAD_BYTES = 33 + 8
 """The size of an empty ``bytes`` object, and of the pointer to it."""
-
-T = TypeVar("T")
 
 
 class Keyframe:
@@ -39,7 +36,7 @@ class Keyframe:
         self.memory_bytes = 0
 
     @classmethod
-    def from_packed(cls, position: Position, packed: Sequence[bytes]) -> "Keyframe":
+    def from_packed(cls, position: Position, packed: Sequence[bytes]) -> Keyframe:
         """Return a keyframe that was stored elsewhere, from its compressed pieces."""
         keyframe = cls(position, ())
         keyframe._packed = list(packed)
@@ -80,7 +77,7 @@ class Keyframe:
         self.memory_bytes += len(packed) + _PIECE_OVERHEAD_BYTES
         return True
 
-    def _take_next(self, remaining: Iterator[T]) -> T | None:
+    def _take_next[T](self, remaining: Iterator[T]) -> T | None:
         """Return the next item of ``remaining``; ``None`` if there is none.
 
         :raises ValueError: this item, or an earlier one, can't be made.

@@ -93,11 +93,11 @@ class PublisherId:
         """Those whose newest processes this one may fence: the real and the simulated one with its number and name."""
         return Identity(self.node, self.name, is_simulated=False), Identity(self.node, self.name, is_simulated=True)
 
-    def gives_way_to(self, other: "PublisherId") -> bool:
+    def gives_way_to(self, other: PublisherId) -> bool:
         """Return whether this is a simulated node that has to leave its number to the other publisher."""
         return gives_way(self.incarnation) and other.is_real_node
 
-    def fences(self, earlier: "PublisherId") -> bool:
+    def fences(self, earlier: PublisherId) -> bool:
         """Return whether this process replaces an earlier one for good. A watcher never locks out a node."""
         if self == earlier or self.gives_way_to(earlier):
             return False
@@ -122,7 +122,7 @@ class SilenceRequest:
         """Whether this is ``vizctl silence off``."""
         return not self.duration_ms
 
-    def to_mark(self) -> "PublisherMark":
+    def to_mark(self) -> PublisherMark:
         """Return the mark that stores the request. It looks like that of a refused watcher, so the folds skip it."""
         placeholder = PublisherId(node=0, name="", incarnation=WATCHER)
         return PublisherMark(placeholder, first_seq=1, last_seq=0, refused=True, silence=self)

@@ -101,7 +101,7 @@ class SealedWindow(Window):
     def fragments_at(self, indexes: Sequence[int]) -> list[bytes]:
         return self._unpacked.events_at(self._index, indexes) if indexes else []
 
-    def _passing_indexes(self, indexes: "array[int]", matches: Mapping[Facet, bool]) -> set[int]:
+    def _passing_indexes(self, indexes: array[int], matches: Mapping[Facet, bool]) -> set[int]:
         """Return those of the facet ``indexes`` that pass a filter. Each facet is looked up once."""
         facets = self._block.table.facets
         return {index for index in set(indexes) if matches[facets[index]]}

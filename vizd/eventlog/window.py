@@ -135,7 +135,7 @@ class WindowDraft:
         fragments: Sequence[bytes],
         marks: Sequence[PublisherMark],
         requests: Sequence[OperatorRequest] = (),
-    ) -> "WindowDraft":
+    ) -> WindowDraft:
         """Return a stored window without the events of unknown kinds, whose facets are ``None``.
 
         :raises ValueError: the numbers of facets and events differ.
@@ -151,7 +151,7 @@ class WindowDraft:
         known_fragments = list(compress(fragments, facets))
         return cls(opened_ms, length_ms, known_facets, known_fragments, known_marks, skipped, requests)
 
-    def with_limited_marks(self) -> "WindowDraft":
+    def with_limited_marks(self) -> WindowDraft:
         """Return the draft with marks that can be stored. ``limit_marks`` says why each log needs this."""
         marks = limit_marks(self.marks)
         return self if marks is self.marks else replace(self, marks=marks)
@@ -379,7 +379,7 @@ class Gap:
     reason: str
 
     @classmethod
-    def between(cls, start: Position, end: Position, to_ms: int | None, reason: str) -> "Gap | None":
+    def between(cls, start: Position, end: Position, to_ms: int | None, reason: str) -> Gap | None:
         """Return the gap between two positions; ``None`` if there is nothing between them."""
         windows = end.seq - start.seq
         if windows <= 0:

@@ -37,7 +37,7 @@ class ReceivedMessage(msgspec.Struct, frozen=True):
     size_bytes: int
 
     @classmethod
-    def of_mark(cls, mark: PublisherMark) -> "ReceivedMessage":
+    def of_mark(cls, mark: PublisherMark) -> ReceivedMessage:
         """Return a message without events."""
         return cls(mark, facets=[], fragments=[], size_bytes=0)
 

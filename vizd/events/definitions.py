@@ -111,7 +111,7 @@ class Kind:
     page_text: str = ""
     topic: str = ""
     is_warning: bool = False
-    type: "EventType" = dataclasses.field(init=False, repr=False)
+    type: EventType = dataclasses.field(init=False, repr=False)
 
     @property
     def all_fields(self) -> tuple[Field, ...]:

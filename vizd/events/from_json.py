@@ -30,7 +30,7 @@ def event_from_json(decoded: Mapping[str, Any]) -> VizEvent:
         type_name = decoded["event"]["type"]
         data = decoded["event"]["data"]
         ts_ms = decoded["ts"]
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise ValueError("an event has the keys ts, node and event, and event has the keys type and data") from None
     if type_name not in _TYPE_NAMES or not isinstance(data, Mapping):
         known_types = ", ".join(_TYPE_NAMES)
@@ -101,5 +101,5 @@ def _set(message: Any, name: str, value: Any, where: str) -> None:
         raise ValueError(f"{where} has an invalid value")
     try:
         setattr(message, name, value)
-    except (TypeError, ValueError, OverflowError):  # OverflowError: an integer is too large for a float.
+    except TypeError, ValueError, OverflowError:  # OverflowError: an integer is too large for a float.
         raise ValueError(f"{where} has an invalid value") from None

@@ -59,7 +59,7 @@ class KindSelection:
     excluded: int = 0
 
     @classmethod
-    def parse(cls, names: Iterable[str]) -> "KindSelection":
+    def parse(cls, names: Iterable[str]) -> KindSelection:
         """Parse names such as ``Raft``, ``Lsm.L0Stall`` or ``-Wal.Fsync``, in any case.
 
         :raises ValueError: a name is unknown.
@@ -128,7 +128,7 @@ class IdSelection:
     excluded: frozenset[int] = frozenset()
 
     @classmethod
-    def parse(cls, items: Iterable[int | str]) -> "IdSelection":
+    def parse(cls, items: Iterable[int | str]) -> IdSelection:
         """Parse items such as ``3``, ``"3"`` or ``"not:3"``.
 
         :raises ValueError: an item is invalid.

@@ -88,7 +88,7 @@ class OpenBlock:
         if index.skipped:
             if len(index.skipped) != len(index.counts):
                 raise ValueError("the index is not consistent")
-            window_counts = list(map(_with_skipped, index.counts, index.skipped))
+            window_counts = list(map(_with_skipped, index.counts, index.skipped, strict=False))
         summary = index.summary
         subject_count = len(summary.nodes | summary.shards)
         return BlockHeader(

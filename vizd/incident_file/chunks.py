@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain
-from typing import Any, BinaryIO, Protocol, TypeVar
+from typing import Any, BinaryIO, Protocol
 
 import msgspec
 import zstandard
@@ -71,8 +71,6 @@ _DECODE_ERRORS = (msgspec.DecodeError, RecursionError, UnicodeDecodeError)
 _CUT_OFF = "the file ends within a chunk"
 
 _encode = msgspec.msgpack.Encoder().encode
-
-T = TypeVar("T")
 
 
 class Writable(Protocol):
@@ -158,7 +156,7 @@ class PackedChunk:
         except zstandard.ZstdError as error:
             raise ValueError(f"the chunk cannot be unpacked ({error})") from None
 
-    def items(self, item_type: type[T]) -> list[T]:
+    def items[T](self, item_type: type[T]) -> list[T]:
         """Return the items, which must have this type.
 
         :raises ValueError: they cannot be unpacked, have another type, or are too many. The text is the reason.

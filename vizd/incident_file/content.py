@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 
@@ -12,8 +11,6 @@ __all__ = ["ContentCounter", "Exported", "Progress"]
 
 Progress = Callable[[int, int], None]
 """``progress(at_ms, from_ms)`` is called while a file is written: it has the windows from ``from_ms`` to ``at_ms``."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +99,7 @@ class ContentCounter:
                 )
 
 
-def _first_item(chunk: PackedChunk, item_type: type[T]) -> T:
+def _first_item[T](chunk: PackedChunk, item_type: type[T]) -> T:
     items = chunk.items(item_type)
     if not items:
         raise ValueError(f"the chunk {chunk.head.kind!r} is empty")

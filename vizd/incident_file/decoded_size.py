@@ -52,7 +52,7 @@ def decoded_bytes(data: bytes, max_values: int = MAX_VALUES) -> int:
                 containers += 1
             else:
                 unpacker.skip()
-        except (IndexError, ValueError, msgpack.UnpackException):
+        except IndexError, ValueError, msgpack.UnpackException:
             # The decoder reports the error.
             break
         if values > max_values:

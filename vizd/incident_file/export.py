@@ -51,7 +51,7 @@ async def download(
 
 
 async def _receive(
-    api: Api, pieces: AsyncGenerator[bytes, None], file: Writable, progress: Progress, to_ms: int | None = None
+    api: Api, pieces: AsyncGenerator[bytes], file: Writable, progress: Progress, to_ms: int | None = None
 ) -> Exported:
     """Write the pieces of an answer to a file, and return what it contains."""
     finder = ChunkFinder()

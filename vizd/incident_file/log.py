@@ -215,7 +215,7 @@ class FileLog(BaseLog):
             return header.before
         try:
             self._read_block(page, block, stop_seq, wanted)
-        except (ValueError, msgspec.MsgspecError):
+        except ValueError, msgspec.MsgspecError:
             return header.after
         return None
 

@@ -80,7 +80,7 @@ def publishing_node(event: Any) -> int | None:
     """Return the node that has published an event of a file; ``None`` if the event is invalid and names none."""
     try:
         return int(event["node"])
-    except (KeyError, TypeError, ValueError, OverflowError):
+    except KeyError, TypeError, ValueError, OverflowError:
         return None
 
 
@@ -217,7 +217,7 @@ class Replay:
         self._streams = _Streams(target, partial(create_publisher, timing=_TIMING))
         self.result = ReplayResult()
 
-    def start(self) -> "Future[None]":
+    def start(self) -> Future[None]:
         """Start the replay. Cancel the returned future to stop it.
 
         The future fails with ``CannotReplay`` or ``NotAnIncident``.

@@ -84,7 +84,7 @@ class Index(msgspec.Struct, omit_defaults=True):
     skipped: list[_Count] = []
 
     @classmethod
-    def of(cls, before: Position, windows: Sequence[Window]) -> "Index":
+    def of(cls, before: Position, windows: Sequence[Window]) -> Index:
         """Return the index of the windows after ``before``."""
         index_by_facet: dict[Facet, int] = {}
         # This runs for each event of an export. A facet that is new gets the next index.

@@ -42,7 +42,7 @@ class CpuTimes(NamedTuple):
     live_s: float = 0.0
     scheduled_s: float = 0.0
 
-    def since(self, earlier: "CpuTimes") -> "CpuTimes":
+    def since(self, earlier: CpuTimes) -> CpuTimes:
         """Return the times that were used after ``earlier``."""
         return CpuTimes(
             process_s=self.process_s - earlier.process_s,

@@ -3,7 +3,7 @@
 The error names its status, so code that does not import ``grpc``, such as the registry, can raise it in any thread.
 """
 
-from typing import Literal, TypeVar
+from typing import Literal
 
 from google.protobuf.message import DecodeError, Message
 
@@ -25,8 +25,6 @@ StatusName = Literal[
 ]
 """The names in ``grpc.StatusCode`` that a ``CallError`` can have. ``docs/reference/grpc.md`` lists their causes."""
 
-_Request = TypeVar("_Request", bound=Message)
-
 
 class CallError(Exception):
     """Ends a call with a status other than OK.
@@ -44,7 +42,7 @@ class CallError(Exception):
         return f"{self.code} {self.details}"
 
 
-def parse_request(message_type: type[_Request], raw: bytes) -> _Request:
+def parse_request[Request: Message](message_type: type[Request], raw: bytes) -> Request:
     """Parse a request. gRPC could do this itself, but it would not tell the caller what is wrong.
 
     :raises CallError: RESOURCE_EXHAUSTED if ``raw`` is too long; INVALID_ARGUMENT if it is not of this type.

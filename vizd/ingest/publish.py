@@ -69,7 +69,7 @@ class _Ending(NamedTuple):
     why: str
 
     @classmethod
-    def by_daemon(cls, error: CallError) -> "_Ending":
+    def by_daemon(cls, error: CallError) -> _Ending:
         return cls(INTERRUPTED, str(error))
 
 

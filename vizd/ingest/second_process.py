@@ -7,7 +7,6 @@ that stays refused for longer than a dead one can seem connected is a second pro
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from twisted.logger import Logger
 
@@ -31,8 +30,6 @@ RETRY_S = 0.02
 CERTAIN_AFTER_S = 10.0
 """A dead process seems connected until it has been silent for 5 s, or its dead daemon's nodes are adopted."""
 
-_Result = TypeVar("_Result")
-
 
 class SecondProcesses:
     """Remembers when up to ``MAX_KNOWN`` processes first found their node connected. Used in the gRPC thread."""
@@ -40,7 +37,7 @@ class SecondProcesses:
     def __init__(self) -> None:
         self._first_hello_s: dict[PublisherId, float] = {}
 
-    async def connect(self, publisher: PublisherId, attempt: Callable[[], Awaitable[_Result]]) -> _Result:
+    async def connect[Result](self, publisher: PublisherId, attempt: Callable[[], Awaitable[Result]]) -> Result:
         """Return the result of ``attempt``, which is repeated while the earlier process may be about to end.
 
         :raises EarlierProcessRuns: two processes run.

@@ -181,7 +181,7 @@ class GrpcServer:
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(function, *arguments)
 
-    def stop_reading(self) -> "Future[None]":
+    def stop_reading(self) -> Future[None]:
         """Accept no new streams, and read nothing more. When this is done, all received events are in the inbox."""
         return asyncio.run_coroutine_threadsafe(self._stop_reading(), self._loop)
 
@@ -190,7 +190,7 @@ class GrpcServer:
         await self._methods.stop_serving()
         self._calls.stop_reading()
 
-    def stop(self, timeout_s: float) -> "Future[None]":
+    def stop(self, timeout_s: float) -> Future[None]:
         """Send the last acks, end every stream with UNAVAILABLE, and close the port.
 
         :param timeout_s: streams that are still open after this time are cut.

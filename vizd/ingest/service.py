@@ -8,7 +8,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, maybeDeferred
@@ -28,8 +28,6 @@ __all__ = ["IngestService"]
 
 STOP_TIMEOUT_S = 5.0
 """Time for nodes to receive their last acks before their streams are cut."""
-
-_T = TypeVar("_T")
 
 
 class IngestService(Service):
@@ -122,7 +120,7 @@ class IngestService(Service):
         else:
             self._server.call_soon(function)
 
-    async def _ask_reactor(self, question: Callable[[], Deferred[_T]] | Callable[[], _T]) -> _T:
+    async def _ask_reactor[T](self, question: Callable[[], Deferred[T]] | Callable[[], T]) -> T:
         """Call ``question`` in the reactor's thread, and return its result in the gRPC thread."""
         future: Future[Any] = Future()
 
@@ -134,7 +132,7 @@ class IngestService(Service):
                 answer.addCallbacks(future.set_result, lambda failure: future.set_exception(failure.value))
 
         self._reactor.callFromThread(ask)
-        result: _T = await asyncio.wrap_future(future)
+        result: T = await asyncio.wrap_future(future)
         return result
 
     async def stop_reading(self) -> None:
@@ -158,11 +156,11 @@ class IngestService(Service):
         super().stopService()
         self._ack_pacer.cancel()
 
-    def _to_deferred(self, future: "Future[None]") -> Deferred[None]:
+    def _to_deferred(self, future: Future[None]) -> Deferred[None]:
         """Return a Deferred that fires in the reactor's thread when the gRPC thread has completed ``future``."""
         deferred: Deferred[None] = Deferred()
 
-        def done(result: "Future[Any]") -> None:
+        def done(result: Future[Any]) -> None:
             error = result.exception()
             if error is None:
                 self._reactor.callFromThread(deferred.callback, None)

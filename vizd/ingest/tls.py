@@ -35,7 +35,7 @@ class ServerTls:
         self._key_and_cert = (key, cert)
 
     @classmethod
-    def read(cls, cert: Path, key: Path, client_ca: Path | None) -> "ServerTls":
+    def read(cls, cert: Path, key: Path, client_ca: Path | None) -> ServerTls:
         """Return the settings in these PEM files.
 
         :raises ValueError: one of them cannot be read, or has the wrong content.

@@ -77,7 +77,7 @@ class _Waiter:
     arrival: int
     events: int = field(compare=False)
     usage: StreamUsage = field(compare=False)
-    turn: "asyncio.Future[None]" = field(compare=False)
+    turn: asyncio.Future[None] = field(compare=False)
 
 
 class Turns:

@@ -7,15 +7,13 @@ request, so tables that are not needed any more are skipped.
 from collections.abc import Iterable, Iterator
 from functools import reduce
 from operator import or_
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from vizd.state.codec import KeyframeCodec
 
 __all__ = ["incidents_codec", "rows_of", "table_types"]
-
-T = TypeVar("T")
 
 
 def table_types(*tags: str) -> Any:
@@ -27,7 +25,7 @@ def table_types(*tags: str) -> Any:
     return reduce(or_, types)
 
 
-def rows_of(contents: Iterable[Any], tag: str, row_type: type[T] | Any) -> Iterator[T]:
+def rows_of[T](contents: Iterable[Any], tag: str, row_type: type[T] | Any) -> Iterator[T]:
     """Yield the rows of one table.
 
     :param contents: the decoded pieces of a part of a keyframe.

@@ -75,7 +75,7 @@ class FieldType:
     """
 
     base: Any
-    item: "FieldType | None" = None
+    item: FieldType | None = None
     format: Format | None = None
     choices: tuple[str, ...] = ()
     description: str = ""

@@ -3,14 +3,13 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from vizd import __version__
 from vizd.schema.schema import STRING, Schema, integer, object_with, ref, with_description
 
 __all__ = ["SECURITY_SCHEMES", "Access", "Operation", "Parameter", "openapi_document"]
 
-T = TypeVar("T", covariant=True)
 
 SECURITY_SCHEMES = {
     "token": {
@@ -83,7 +82,7 @@ _ACCESS_STATUSES = {Access.PROTECTED: (401, 403, 429), Access.PUBLIC: (403,), Ac
 
 
 @dataclass(frozen=True, slots=True)
-class Parameter(Generic[T]):
+class Parameter[T]:
     """A parameter of the query, or a part of the path such as ``{id}``.
 
     :ivar parse: returns the value from the text, which is ``None`` if the parameter is not given. It raises

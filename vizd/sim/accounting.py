@@ -40,7 +40,7 @@ class NodeAccount:
     last_error: str | None = None
 
     @classmethod
-    def from_stats(cls, node: int, node_name: str, stats: PublisherStats) -> "NodeAccount":
+    def from_stats(cls, node: int, node_name: str, stats: PublisherStats) -> NodeAccount:
         """Return the account of one incarnation from the statistics of its publisher."""
         return cls(
             node=node,
@@ -62,7 +62,7 @@ class NodeAccount:
         """Whether events are missing or were rejected, or the node had no stream or a broken one."""
         return self.acked < self.emitted or self.rejected > 0 or self.streams != 1
 
-    def __add__(self, later: "NodeAccount") -> "NodeAccount":
+    def __add__(self, later: NodeAccount) -> NodeAccount:
         """Return the sum of this account and that of a later incarnation of the same node."""
         return NodeAccount(
             node=self.node,

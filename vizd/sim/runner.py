@@ -189,7 +189,7 @@ class SimulationRunner:
         await asyncio.gather(*(process.wait_closed(timeout_s) for process in self._processes.values()))
 
 
-def _report_failure(on_failure: Callable[[BaseException], object], running: "Future[None]") -> None:
+def _report_failure(on_failure: Callable[[BaseException], object], running: Future[None]) -> None:
     if running.cancelled():
         return
     error = running.exception()

@@ -10,7 +10,7 @@ The last piece has no content, so a missing end is detected. The log compresses 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
-from typing import Any, Generic, TypeVar
+from typing import Any
 from zlib import crc32
 
 import msgspec
@@ -21,11 +21,8 @@ _FRAME = struct.Struct(">BI")
 """The start of a piece: its version and its checksum."""
 _encode = msgspec.msgpack.Encoder().encode
 
-T = TypeVar("T")
-Header = TypeVar("Header")
 
-
-def batched(rows: Iterable[T], size: int) -> Iterator[list[T]]:
+def batched[T](rows: Iterable[T], size: int) -> Iterator[list[T]]:
     """Divide rows into lists of ``size``, one for each piece. The last list can be shorter."""
     remaining = iter(rows)
     while batch := list(islice(remaining, size)):
@@ -37,7 +34,7 @@ def piece_body(piece: bytes) -> bytes:
     return piece[_FRAME.size :]
 
 
-class KeyframeCodec(Generic[T]):
+class KeyframeCodec[T]:
     """Encodes and decodes the keyframes of one fold."""
 
     def __init__(self, version: int, content: Any) -> None:
@@ -81,7 +78,7 @@ class KeyframeCodec(Generic[T]):
         if not has_ended:
             raise ValueError(f"keyframe: the last piece is missing after {index} pieces")
 
-    def decode_with_header(self, header: type[Header], pieces: Iterable[bytes]) -> tuple[Header, list[T]]:
+    def decode_with_header[Header](self, header: type[Header], pieces: Iterable[bytes]) -> tuple[Header, list[T]]:
         """Return the first content, which says at which position of the log the fold was, and all others.
 
         :raises ValueError: as ``decode_pieces``; or the first content does not have the type ``header``.

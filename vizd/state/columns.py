@@ -10,7 +10,7 @@ from array import array
 __all__ = ["pack_column", "unpack_column"]
 
 
-def pack_column(column: "array[int]") -> bytes:
+def pack_column(column: array[int]) -> bytes:
     """Return the items as little-endian integers of the column's item size."""
     if sys.byteorder == "big":
         # A copy, because the bytes are swapped in place.
@@ -19,7 +19,7 @@ def pack_column(column: "array[int]") -> bytes:
     return column.tobytes()
 
 
-def unpack_column(typecode: str, data: bytes) -> "array[int]":
+def unpack_column(typecode: str, data: bytes) -> array[int]:
     """Return the column from which ``pack_column`` has made ``data``.
 
     :param typecode: that of the original ``array``.

@@ -4,7 +4,7 @@ A failure changes thousands of verdicts, reports and sentences in nearly the sam
 each. A keyframe stores the chunks as they are, and a question about one instant unpacks only those of that time.
 """
 
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -12,7 +12,6 @@ from vizd.eventlog.zstd import compress, decompress, decompressed_size
 
 __all__ = ["ALL_TIME", "Chunk", "PackedHistory", "TimeRange", "pack", "unpack"]
 
-T = TypeVar("T")
 TimeRange = tuple[int, int]
 """The first and the last millisecond of a range."""
 ALL_TIME: TimeRange = (0, 2**64)
@@ -23,7 +22,7 @@ def pack(value: Any) -> bytes:
     return compress(msgspec.msgpack.encode(value))
 
 
-def unpack(data: bytes, value_type: type[T], max_bytes: int) -> T:
+def unpack[T](data: bytes, value_type: type[T], max_bytes: int) -> T:
     """Return the value from which ``pack`` has made ``data``.
 
     :param max_bytes: the most MessagePack that a daemon writes for such a value. A forged file could have more.
@@ -80,7 +79,7 @@ class PackedHistory(msgspec.Struct, array_like=True):
         """Return the chunks of an instant."""
         return [chunk for chunk in self.chunks if chunk.from_ms <= at_ms < chunk.to_ms]
 
-    def copy(self, time_range: TimeRange) -> "PackedHistory":
+    def copy(self, time_range: TimeRange) -> PackedHistory:
         """Return a copy with the chunks of a time range."""
         from_ms, to_ms = time_range
         chunks = [chunk for chunk in self.chunks if chunk.to_ms >= from_ms and chunk.from_ms <= to_ms]

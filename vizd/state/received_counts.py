@@ -30,7 +30,7 @@ class ReceivedCounts:
         return self._total, pack_column(self._starts_ms), pack_column(self._totals_before)
 
     @classmethod
-    def from_columns(cls, total: int, starts_ms: bytes, totals_before: bytes) -> "ReceivedCounts":
+    def from_columns(cls, total: int, starts_ms: bytes, totals_before: bytes) -> ReceivedCounts:
         """Return the counts for which ``to_columns`` has returned these values."""
         counts = cls()
         counts._total = total

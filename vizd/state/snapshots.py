@@ -8,7 +8,7 @@ first step would block the reactor, so both classes put it off until it is neede
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -20,11 +20,8 @@ Entries = list[msgspec.Raw]
 _ROWS = 128
 """The default number of entries in a part. Encoding so many small ones takes about 0.3 ms."""
 
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 
-
-class CopiedDict(dict[K, V]):
+class CopiedDict[K: Hashable, V](dict[K, V]):
     """A dict that can be encoded in parts, each with the content of the moment in which the copy was started.
 
     Values may be changed in place. So during a copy, any access by key first encodes the entry, unless the copy has it
@@ -124,7 +121,7 @@ class CopiedDict(dict[K, V]):
             raise ValueError(f"keyframe: {why}") from None
 
 
-class SnapshotDict(Generic[K, V]):
+class SnapshotDict[K: Hashable, V]:
     """A dict with snapshots that cost nothing until it changes: the first change after a snapshot copies the dict.
 
     :ivar current: the current content. Callers must not change it, or keep it across a change.

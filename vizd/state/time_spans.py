@@ -37,7 +37,7 @@ class CoverageSpans:
         self._events = array("Q")
 
     def __iter__(self) -> Iterator[CoverageSpan]:
-        return map(CoverageSpan, self._from_ms, self._to_ms, self._events)
+        return map(CoverageSpan, self._from_ms, self._to_ms, self._events, strict=True)
 
     def __len__(self) -> int:
         return len(self._from_ms)
@@ -47,7 +47,7 @@ class CoverageSpans:
         return pack_column(self._from_ms), pack_column(self._to_ms), pack_column(self._events)
 
     @classmethod
-    def from_columns(cls, from_ms: bytes, to_ms: bytes, events: bytes) -> "CoverageSpans":
+    def from_columns(cls, from_ms: bytes, to_ms: bytes, events: bytes) -> CoverageSpans:
         """Return the spans for which ``to_columns`` has returned these values."""
         spans = cls()
         spans._from_ms = unpack_column("Q", from_ms)
@@ -79,7 +79,7 @@ class CoverageSpans:
     def overlapping(self, from_ms: int, to_ms: int) -> list[CoverageSpan]:
         """Return the spans that overlap [from_ms, to_ms), without cutting them."""
         rows = self._rows(from_ms, to_ms)
-        return list(map(CoverageSpan, self._from_ms[rows], self._to_ms[rows], self._events[rows]))
+        return list(map(CoverageSpan, self._from_ms[rows], self._to_ms[rows], self._events[rows], strict=True))
 
     def total(self, from_ms: int, to_ms: int) -> CoverageSpan | None:
         """Return the ``overlapping`` spans as one, with the sum of the known counts; ``None`` if that sum is 0."""

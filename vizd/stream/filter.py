@@ -8,7 +8,6 @@ object. Each facet is tested once, and a further event costs one lookup in a dic
 
 from collections.abc import Callable, Iterable
 from hashlib import sha256
-from typing import TypeVar
 from weakref import WeakValueDictionary
 
 from vizd.eventlog.window import WindowContents
@@ -19,9 +18,6 @@ from vizd.state.newest.entries import MatchingRows
 
 __all__ = ["Filter"]
 
-T = TypeVar("T")
-S = TypeVar("S")
-
 
 class _FacetMatches(FacetMatches):
     """Whether a facet passes one filter. It is read for each event, so it is a plain dict that fills itself.
@@ -31,7 +27,7 @@ class _FacetMatches(FacetMatches):
 
     MAX_KEPT = 65_536
 
-    def __init__(self, event_filter: "Filter") -> None:
+    def __init__(self, event_filter: Filter) -> None:
         self._kind_mask = event_filter.kinds.passing
         self._nodes = event_filter.nodes
         self._shards = event_filter.shards
@@ -94,9 +90,7 @@ class Filter:
         self.state_rows = MatchingRows(self.matches)
 
     @classmethod
-    def of(
-        cls, types: Iterable[str] = (), nodes: Iterable[int | str] = (), shards: Iterable[int | str] = ()
-    ) -> "Filter":
+    def of(cls, types: Iterable[str] = (), nodes: Iterable[int | str] = (), shards: Iterable[int | str] = ()) -> Filter:
         """Return the filter with these lists, as a client writes them.
 
         :raises ValueError: an item is invalid. The text begins with the name of its list.
@@ -148,7 +142,7 @@ _interned: WeakValueDictionary[tuple[KindSelection, IdSelection, IdSelection], F
 """The filters in use, by their selections."""
 
 
-def _parse_list(name: str, parse: Callable[[T], S], items: T) -> S:
+def _parse_list[T, S](name: str, parse: Callable[[T], S], items: T) -> S:
     try:
         return parse(items)
     except ValueError as why:

@@ -42,7 +42,7 @@ class GroupMembership:
 
     __slots__ = ("_group", "_reader", "_sent", "_sent_before", "client")
 
-    def __init__(self, group: "ClientGroup", reader: IReader, sent: SentCounts, client: GroupClient) -> None:
+    def __init__(self, group: ClientGroup, reader: IReader, sent: SentCounts, client: GroupClient) -> None:
         """
         :param reader: the client's own reader.
         :param sent: the client's own counts.

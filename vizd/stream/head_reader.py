@@ -81,20 +81,20 @@ class HeadReader:
     def key(self) -> Hashable:
         return HeadReader, self.filter, self._encoder.name, self.interval_ms, self._sends_provisional
 
-    def copy(self) -> "HeadReader":
+    def copy(self) -> HeadReader:
         return copy(self)
 
-    def is_at_position_of(self, other: "HeadReader") -> bool:
+    def is_at_position_of(self, other: HeadReader) -> bool:
         # A reader joins a group only after it has sent all provisional windows, so this one must have, too.
         return self.position.seq == other.position.seq and not self.has_provisional_windows
 
-    def merge_reader(self, other: "HeadReader") -> None:
+    def merge_reader(self, other: HeadReader) -> None:
         # No client may get its position later, or its next batch sooner, than it would alone.
         self._position_sent_ms = min(self._position_sent_ms, other._position_sent_ms)
         self._position_sent_seq = min(self._position_sent_seq, other._position_sent_seq)
         self._batch_sent_ms = max(self._batch_sent_ms, other._batch_sent_ms)
 
-    def move_to(self, other: "HeadReader") -> None:
+    def move_to(self, other: HeadReader) -> None:
         self.position = other.position
         self._position_sent_ms = other._position_sent_ms
         self._position_sent_seq = other._position_sent_seq

@@ -50,7 +50,7 @@ class StateRequest(enum.Enum):
         return _MAX_NEWEST_EVENTS
 
     @property
-    def explicit(self) -> "StateRequest":
+    def explicit(self) -> StateRequest:
         """What a client that has connected with this value receives if it later asks for the state."""
         if self is StateRequest.ALL:
             return StateRequest.ALL
@@ -61,7 +61,7 @@ class StateRequest(enum.Enum):
 class ViewRequest:
     """A request to compute the state at ``position``, and to pass it to ``snapshot.set_view``."""
 
-    snapshot: "Snapshot"
+    snapshot: Snapshot
     position: Position
 
 
@@ -69,7 +69,7 @@ class ViewRequest:
 class ScanStep:
     """A request to call ``scanner.scan_entries`` when the reactor has time."""
 
-    scanner: "Scanner"
+    scanner: Scanner
 
 
 class Scanner(Protocol):

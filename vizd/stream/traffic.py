@@ -32,14 +32,14 @@ class SentCounts:
         self.events += frame.events
         self.size_bytes += len(frame.payload)
 
-    def add_counts(self, other: "SentCounts") -> None:
+    def add_counts(self, other: SentCounts) -> None:
         """Add the counts of ``other``."""
         self.frames += other.frames
         self.batches += other.batches
         self.events += other.events
         self.size_bytes += other.size_bytes
 
-    def since(self, earlier: "SentCounts") -> "SentCounts":
+    def since(self, earlier: SentCounts) -> SentCounts:
         """Return what was sent since ``earlier`` was copied from these counts."""
         return SentCounts(
             frames=self.frames - earlier.frames,
@@ -48,7 +48,7 @@ class SentCounts:
             size_bytes=self.size_bytes - earlier.size_bytes,
         )
 
-    def copy(self) -> "SentCounts":
+    def copy(self) -> SentCounts:
         """Return a copy."""
         return replace(self)
 
@@ -79,6 +79,6 @@ class Traffic:
         """The number of events in these batches."""
         return sum(counts.events for counts in self.sent.values())
 
-    def copy(self) -> "Traffic":
+    def copy(self) -> Traffic:
         """Return an independent copy."""
         return deepcopy(self)

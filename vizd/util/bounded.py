@@ -1,15 +1,11 @@
 """A cache with a maximum number of items and of bytes, for results that several clients need at about the same time."""
 
 from collections import OrderedDict
-from typing import Generic, TypeVar
 
 __all__ = ["BoundedCache"]
 
-K = TypeVar("K")
-V = TypeVar("V")
 
-
-class BoundedCache(Generic[K, V]):
+class BoundedCache[K, V]:
     """A mapping that drops its oldest items when it exceeds a limit.
 
     Reading an item does not renew it. All readers of an item come soon after it was made, so that would gain nothing.

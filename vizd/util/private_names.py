@@ -74,7 +74,7 @@ def _require(path: str) -> Any:
     """Return the class or module with this dotted path. Raise ``ValueError`` if it is gone."""
     try:
         return resolve_name(path)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         library, _, _ = path.partition(".")
         raise _missing_error(library, path) from None
 

@@ -5,7 +5,7 @@ Docker Compose often have. And it keeps the first server that accepts the connec
 """
 
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from twisted.internet import error
 from twisted.internet.address import IPv6Address
@@ -24,10 +24,8 @@ MAX_ADDRESSES = 16
 NEXT_ATTEMPT_S = 0.3
 """The time from one attempt to the next, near the 250 ms that RFC 8305 suggests. Earlier attempts continue."""
 
-T = TypeVar("T")
 
-
-async def connect_to_host(
+async def connect_to_host[T](
     reactor: INetworkReactor, host: str, port: int, timeout_s: float, attempt: Callable[[Any], Coroutine[Any, Any, T]]
 ) -> T:
     """Run ``attempt`` with an endpoint for each address of ``host``. Return the first result and cancel the others.

@@ -6,7 +6,6 @@ never answers must not delay the end of the process.
 
 from collections.abc import Callable
 from threading import Thread
-from typing import TypeVar
 
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IReactorFromThreads
@@ -14,14 +13,12 @@ from twisted.python.failure import Failure
 
 __all__ = ["NoThread", "in_thread"]
 
-T = TypeVar("T")
-
 
 class NoThread(Exception):
     """The system has refused a new thread, for example at a limit of tasks. The message is a clause for users."""
 
 
-def in_thread(reactor: IReactorFromThreads, call: Callable[[], T], name: str = "notify") -> Deferred[T]:
+def in_thread[T](reactor: IReactorFromThreads, call: Callable[[], T], name: str = "notify") -> Deferred[T]:
     """Start a call in a new thread. The result fires in the reactor, and fails if the call raises an exception.
 
     :raises NoThread: the call was not started.

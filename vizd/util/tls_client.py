@@ -66,7 +66,7 @@ class TlsClient:
         verify = verify_ip_address if _is_ip_address(self.host) else verify_hostname
         try:
             verify(self._connection, self.host)
-        except (VerificationError, CertificateError):
+        except VerificationError, CertificateError:
             raise ValueError(f"the certificate is not valid for {self.host!r}") from None
 
 

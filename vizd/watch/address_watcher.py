@@ -46,7 +46,7 @@ class Roster:
         self._owners: dict[str, AddressWatcher] = {}
         """For the name of each accepted node, the watcher of its address."""
 
-    def check_name_is_free(self, name: str, watcher: "AddressWatcher") -> None:
+    def check_name_is_free(self, name: str, watcher: AddressWatcher) -> None:
         """Check that no node of this name answers at another address than that of ``watcher``.
 
         :raises WatchedElsewhere: it answers at another address of the same entry.
@@ -62,7 +62,7 @@ class Roster:
             raise WatchedElsewhere
         raise WrongAnswer("has the name of a node at another address: list each node once, each with its own name")
 
-    def assign(self, name: str, watcher: "AddressWatcher") -> None:
+    def assign(self, name: str, watcher: AddressWatcher) -> None:
         """Record that a node is at the address of ``watcher``. Its old address and the old node there are given up."""
         owner = self._owners.get(name)
         if owner is watcher:
@@ -216,7 +216,7 @@ class AddressWatcher:
         """Return the view of the accepted node; ``None`` after a silence that is no trouble."""
         try:
             view = await self._identify_node()
-        except (WrongAnswer, WatchedElsewhere):
+        except WrongAnswer, WatchedElsewhere:
             self.node.mark_silent()
             raise
         except NoAnswer as error:

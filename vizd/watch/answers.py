@@ -135,7 +135,7 @@ def parse_view(message: bytes) -> View:
             raise WrongAnswer(f"lists more than {MAX_SHARDS:,} shards or {MAX_PEERS:,} nodes")
         # A node lists only its own replica of each shard.
         shards = {shard.id: shard.replicas[0].leader for shard in view.shards}
-    except (DecodeError, IndexError):  # IndexError: the view has no node, or a shard has no replica.
+    except DecodeError, IndexError:  # IndexError: the view has no node, or a shard has no replica.
         raise WrongAnswer("does not answer with the view of a NoriKV node") from None
     others = [node for node in view.nodes if node.id != name]
     peers = {node.id: node.role for node in others}
@@ -167,7 +167,7 @@ def parse_health(body: bytes) -> Health:
     """
     try:
         return msgspec.json.decode(body, type=Health)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         raise WrongAnswer("does not answer /health as a NoriKV node does") from None
 
 

@@ -71,7 +71,7 @@ class Watcher:
         self._resolve = resolve
         self._last_addresses = last_addresses
 
-    def start(self) -> "Future[None]":
+    def start(self) -> Future[None]:
         """Start to watch. The daemon and the nodes can start later.
 
         :return: a future that ``stop`` cancels. It fails with ``ValueError`` if ``target`` is a URL.

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 from twisted.internet.defer import ensureDeferred
@@ -37,10 +37,7 @@ class Body(msgspec.Struct, forbid_unknown_fields=True):
     """The JSON of a request. A mistyped field is an error, since a silence without ``nodes`` is for all of them."""
 
 
-_Body = TypeVar("_Body", bound=Body)
-
-
-def read_body(request: Request, body_type: type[_Body]) -> _Body:
+def read_body[B: Body](request: Request, body_type: type[B]) -> B:
     """Return the body of a request; an empty one counts as ``{}``.
 
     Its ``Content-Type`` does not matter. ``curl -d`` sends that of a form, and a form of another site has no token.

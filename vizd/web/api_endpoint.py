@@ -8,7 +8,7 @@ Each endpoint declares whether it is costly. ``PacedEndpoint.start_response`` ad
 
 from collections.abc import Coroutine
 from functools import partial
-from typing import Any, ClassVar, Generic, TypeVar, cast
+from typing import Any, ClassVar, cast
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.logger import Logger
@@ -34,10 +34,9 @@ BUSY_RETRY_S = 1
 _logger = Logger("vizd.site")
 
 _Answering = Coroutine[Deferred[None], Any, None]
-_Parts = TypeVar("_Parts", bound=StreamParts)
 
 
-class ApiEndpoint(Endpoint, Generic[_Parts]):
+class ApiEndpoint[Parts: StreamParts](Endpoint):
     """An endpoint that declares its path, parameters and answer. ``routes`` lists them.
 
     :cvar operation: that declaration.
@@ -50,7 +49,7 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
     is_costly: ClassVar[bool]
     is_compressed: ClassVar[bool] = True
 
-    def __init__(self, parts: _Parts) -> None:
+    def __init__(self, parts: Parts) -> None:
         super().__init__(parts.admission, self.operation.access)
         self.parts = parts
         query_names = self.operation.query_names
@@ -80,7 +79,7 @@ class ApiEndpoint(Endpoint, Generic[_Parts]):
             )
 
 
-class PacedEndpoint(ApiEndpoint[_Parts]):
+class PacedEndpoint[Parts: StreamParts](ApiEndpoint[Parts]):
     """An endpoint with long answers. They share the reactor with other readers of old data."""
 
     def queue_of(self, request: Request) -> ReadSlots | None:

@@ -5,7 +5,7 @@ An endpoint lists its parameters in its ``Operation``, and reads a value as ``qu
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from vizd.events.selection import TYPES_ITEMS, parse_id, split_list
 from vizd.schema.openapi import Parameter
@@ -30,7 +30,6 @@ __all__ = [
     "number",
 ]
 
-T = TypeVar("T")
 
 _MAX_DIGITS = len(str(MAX_U64))
 _MAX_QUOTED_LENGTH = 40
@@ -239,7 +238,7 @@ class Query:
         """A value that is equal for requests with equal parameters."""
         return tuple(tuple(values) for values in self._values.values())
 
-    def __getitem__(self, parameter: Parameter[T]) -> T:
+    def __getitem__[T](self, parameter: Parameter[T]) -> T:
         values = self._values[parameter.name]
         if not values:
             return parameter.parse(None)

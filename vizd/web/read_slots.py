@@ -7,7 +7,6 @@ from collections import OrderedDict
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable
 from contextlib import asynccontextmanager
 from enum import IntEnum
-from typing import Generic, TypeVar
 
 from twisted.internet.defer import Deferred, DeferredSemaphore
 
@@ -15,7 +14,6 @@ from vizd.web.scheduling import ReadScheduler, Urgency
 
 __all__ = ["MAX_WAITING", "Rank", "ReadSlots", "SharedReads"]
 
-T = TypeVar("T")
 
 MAX_WAITING = 1_000
 """With this many waiting requests of one kind, a new one is refused. It is the default of ``--max-clients``, so all
@@ -87,7 +85,7 @@ class ReadSlots:
             self._semaphore.release()
 
 
-class SharedReads(Generic[T]):
+class SharedReads[T]:
     """Computes one result at a time, because that needs much memory, and keeps the last ones for equal requests.
 
     :ivar slots: the queue.

@@ -40,7 +40,7 @@ def acknowledged_bytes(connection: socket.socket) -> int | None:
         return None
     try:
         info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCPI_BYTES_ACKED.size)
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         # The socket is closed, or it is not a TCP socket.
         return None
     # Linux has the field only since version 4.1.

@@ -105,7 +105,7 @@ class LeasedStore(Store):
 class Surroundings:
     """The source and the transport of one daemon."""
 
-    night: "Night"
+    night: Night
     store: LeasedStore
 
     def incidents(self) -> Iterable[Incident]:

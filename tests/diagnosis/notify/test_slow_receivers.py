@@ -175,7 +175,7 @@ class OverdueDeliveryTests(SynchronousTestCase):
         may_confirm.set()
         self.clock.run(0)
 
-    def start(self, message: Message) -> "Deferred[Attempt]":
+    def start(self, message: Message) -> Deferred[Attempt]:
         return ensureDeferred(self.transport.send(self.receiver, message))
 
     def mails_after(self, message: Message) -> int:

@@ -43,7 +43,7 @@ class ManyReadersTests(SynchronousTestCase):
         starts = self.fill(READERS * BLOCKS_PER_READER + 1)[::BLOCKS_PER_READER]
         positions, stops = starts[:-1], starts[1:]
         while positions != stops:
-            positions = list(map(self.read, positions, stops))
+            positions = list(map(self.read, positions, stops, strict=False))
             self.assertLessEqual(len(self.log._block_cache._ahead), MAX_KEPT_AHEAD)
         self.assertEqual(list(Counter(self.queries).values()), [1] * READERS * BLOCKS_PER_READER)
 

@@ -376,7 +376,7 @@ class PositionTests(BudgetCursorCase):
                 heard += [(self.now_ms, each) for each in client.hear_all()]
             times = [at_ms for at_ms, each in heard if "position" in each]
             self.assertGreaterEqual(len(times), 8, kbps)
-            self.assertLess(max(map(float.__sub__, times[1:], times)), 8_000)
+            self.assertLess(max(map(float.__sub__, times[1:], times, strict=False)), 8_000)
 
     def test_positions_are_sent_while_the_rest_of_the_state_is_sent(self) -> None:
         self.window(*heats(range(3_000)))

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from twisted.internet import reactor
 from twisted.internet.defer import Deferred, execute
@@ -11,13 +11,11 @@ from twisted.trial.unittest import TestCase
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.keyframe import STATE
 
-T = TypeVar("T")
-
 
 class InlineWorker:
     """An ``IWorkerThread`` that runs each job immediately in the calling thread."""
 
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
+    def run[T](self, job: Callable[[], T]) -> Deferred[T]:
         return execute(job)
 
     def stop(self) -> None:
@@ -70,7 +68,7 @@ class HeldWorker(InlineWorker):
     def __init__(self) -> None:
         self.jobs: list[Callable[[], Any]] = []
 
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
+    def run[T](self, job: Callable[[], T]) -> Deferred[T]:
         done: Deferred[T] = Deferred()
         self.jobs.append(lambda: execute(job).chainDeferred(done))
         return done

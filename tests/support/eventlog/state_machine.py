@@ -6,7 +6,7 @@ It uses only ``ILog``, so it works with all logs whose reads do not wait.
 import bisect
 from collections.abc import Coroutine
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
@@ -17,7 +17,6 @@ from vizd.eventlog.window import START, Gap, PageLimits, Position, Window, Windo
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
 
-T = TypeVar("T")
 _FACETS = Facets()
 FSYNC, ALIVE, HEAT = (
     next(kind for kind in KINDS if str(kind) == name) for name in ("Wal.Fsync", "Swim.Alive", "SlotHeat")
@@ -257,7 +256,7 @@ class LogMachine(RuleBasedStateMachine):
         return Position(seq, past.events_before + past.events, past.end_ms)
 
 
-def now(reading: Coroutine[Any, Any, T]) -> T:
+def now[T](reading: Coroutine[Any, Any, T]) -> T:
     """Return the result of a coroutine that does not wait."""
     try:
         reading.send(None)

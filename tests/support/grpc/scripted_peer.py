@@ -35,7 +35,7 @@ class Conversation:
     :ivar messages: the ``Events`` messages read so far, including heartbeats.
     """
 
-    def __init__(self, peer: "ScriptedPeer", context: Any) -> None:
+    def __init__(self, peer: ScriptedPeer, context: Any) -> None:
         self.hello: Any = None
         self.metadata = dict(context.invocation_metadata())
         self.messages: list[Events] = []
@@ -149,7 +149,7 @@ class ScriptedPeer:
         with self._changed:
             assert self._changed.wait_for(condition, PATIENCE_S), "the condition did not become true"
 
-    def __enter__(self) -> "ScriptedPeer":
+    def __enter__(self) -> ScriptedPeer:
         self._thread.start()
         self._thread.submit(self._start()).result(PATIENCE_S)
         return self

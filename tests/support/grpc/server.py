@@ -84,7 +84,7 @@ class Daemon:
     def _refused(self, counts: Counter[str], last: str) -> None:
         self.refusals.update(counts)
 
-    def start(self) -> "Daemon":
+    def start(self) -> Daemon:
         """Listen on a free port."""
         self.port = self.server.start()
         self._thread.start()

@@ -3,11 +3,10 @@
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 __all__ = ["NOTE_FIRST_DATA", "PATIENCE_S", "PageContent"]
 
-Found = TypeVar("Found")
 
 PATIENCE_S = 60
 """Only ends a test that hangs."""
@@ -87,7 +86,7 @@ class PageContent(ABC):
         """Wait until a node is shown. Return the time from the start of the visit to that frame, in milliseconds."""
         return self.wait_for("a node is shown", lambda: self.run("return window.firstDataMs"))
 
-    def wait_for(self, what: str, condition: Callable[[], Found], patience_s: float = PATIENCE_S) -> Found:
+    def wait_for[Found](self, what: str, condition: Callable[[], Found], patience_s: float = PATIENCE_S) -> Found:
         """Wait until ``condition`` returns a true value, and return it.
 
         :raises AssertionError: after ``patience_s``, with ``what`` and the current content of the page.

@@ -197,7 +197,7 @@ class Daemon:
         address = f"ws://127.0.0.1:{self.http_port}/ws/events{query}"
         return connect(address, open_timeout=TIMEOUT_S, max_size=None, **options)
 
-    def publisher(self, node: int = 1, name: str = "one") -> "Publisher":
+    def publisher(self, node: int = 1, name: str = "one") -> Publisher:
         """Open the stream of a node."""
         return Publisher(self.grpc_port, node, name)
 

@@ -28,5 +28,5 @@ class Cluster:
         self._process.wait(TIMEOUT_S)
 
 
-def run_simulator(*options: str) -> "subprocess.CompletedProcess[str]":
+def run_simulator(*options: str) -> subprocess.CompletedProcess[str]:
     return preloaded.run("vizctl", "simulate", *options, environment=os.environ, timeout=TIMEOUT_S)

@@ -163,21 +163,21 @@ class VizctlCase(SynchronousTestCase):
         self.assertTrue(line.startswith("vizctl: "), line)
         return line
 
-    def start(self, *arguments: str) -> "RunningCommand":
+    def start(self, *arguments: str) -> RunningCommand:
         """Start a command that runs until it is stopped."""
         command = RunningCommand("--url", self.url, *arguments)
         self.addCleanup(command.kill)
         return command
 
-    def end(self, command: "RunningCommand", number: int = signal.SIGINT) -> tuple[int, str]:
+    def end(self, command: RunningCommand, number: int = signal.SIGINT) -> tuple[int, str]:
         """Stop a command. Return its exit status and its messages on standard error."""
         return command.end(number)
 
     @staticmethod
-    def line(command: "RunningCommand") -> str:
+    def line(command: RunningCommand) -> str:
         return command.stdout.readline()
 
-    def wait_for_line(self, command: "RunningCommand", text: str) -> None:
+    def wait_for_line(self, command: RunningCommand, text: str) -> None:
         """Read lines until one contains ``text``."""
         while text not in (line := self.line(command)):
             self.assertTrue(line, f"the output ended without {text!r}")

@@ -77,7 +77,7 @@ class Process:
         """End the stream, as a process does that stops."""
         self._stream.send(None)
 
-    def _connected(self) -> "Stream":
+    def _connected(self) -> Stream:
         stream = Stream()
         self._hello.acked_through = self._buffer.acked_through
         self._hello.next_seq = self._buffer.acked_through + 1

@@ -64,7 +64,7 @@ class Story:
     """
 
     seconds: int | None = None
-    subject: Callable[["Story"], Subject] | None = None
+    subject: Callable[[Story], Subject] | None = None
     is_shown: Callable[[Evidence, Subject], Any] = lambda evidence, subject: True
     rate: int = 100
     tick_ms: int = 100

@@ -68,7 +68,7 @@ def act_out(server: NodeServer, line: dict[str, Any]) -> None:
 class _SimulatedStream:
     """A stream to the simulated daemon. It continues the seqs of its incarnation."""
 
-    def __init__(self, daemon: "WatchedRecording", name: str) -> None:
+    def __init__(self, daemon: WatchedRecording, name: str) -> None:
         self.is_open = False
         self._daemon = daemon
         self._name = name
@@ -124,7 +124,7 @@ class _ServerReader:
 class _WatchedNode:
     """A server, and the parts of the watcher that ask it. Its streams are those of the simulated daemon."""
 
-    def __init__(self, name: str, daemon: "WatchedRecording") -> None:
+    def __init__(self, name: str, daemon: WatchedRecording) -> None:
         self.server = NodeServer(name)
         self.probe = Probe(self.server.address)
         self.stand_in = _SimulatedStream(daemon, name)

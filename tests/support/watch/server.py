@@ -126,7 +126,7 @@ class NodeServer:
     def is_started(self) -> bool:
         return self._servers is not None
 
-    def start(self) -> "NodeServer":
+    def start(self) -> NodeServer:
         """Open the ports, unless they are open."""
         if self._servers is None:
             server = grpc.server(ThreadPoolExecutor(8), handlers=[_AnyMethod(self)])

@@ -62,7 +62,7 @@ class FakeSocket:
 class FakeSocketClient:
     """A client with a fake socket."""
 
-    def __init__(self, server: "FakeSocketServer", encoder: Any = JSON, by: Filter | None = None, **wish: Any) -> None:
+    def __init__(self, server: FakeSocketServer, encoder: Any = JSON, by: Filter | None = None, **wish: Any) -> None:
         self.socket = FakeSocket()
         self.dashboard = Dashboard(
             server.around,

@@ -161,7 +161,7 @@ class DrainTests(SynchronousTestCase):
 class _Slow:
     """A client that takes a whole slice."""
 
-    def __init__(self, now_s: list[float], woken: list["_Slow"]) -> None:
+    def __init__(self, now_s: list[float], woken: list[_Slow]) -> None:
         self._now_s = now_s
         self._woken = woken
 

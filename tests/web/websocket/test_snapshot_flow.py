@@ -141,7 +141,7 @@ class Case(PortCase):
         """Append a window with this number of keys."""
         self.recorded.add(list(heats(keys, heat)))
 
-    async def while_windows_come(self, count: int, client: "Deferred[Any]") -> Any:
+    async def while_windows_come(self, count: int, client: Deferred[Any]) -> Any:
         """Append windows continuously until the log has ``count`` of them, and return the result of ``client``."""
 
         def append() -> None:
@@ -528,7 +528,7 @@ class GapTests(Case):
 class Held(FoldedLog):
     """A log whose keyframes are not available until ``hold`` fires."""
 
-    hold: "Deferred[None] | None" = None
+    hold: Deferred[None] | None = None
 
     async def read_keyframe(self, position: Position) -> Keyframe:
         if self.hold is not None:

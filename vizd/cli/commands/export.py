@@ -189,7 +189,7 @@ def is_standard_output(name: str) -> bool:
         return True
     try:
         return os.path.samestat(Path(name).stat(), os.fstat(STDOUT_FD))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

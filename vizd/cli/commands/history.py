@@ -108,7 +108,7 @@ async def _print_past(
 
 
 async def _print_items(
-    output: Output, api: Api, items: AsyncGenerator[HistoryItem, None], from_ms: int | None, to_ms: int | None
+    output: Output, api: Api, items: AsyncGenerator[HistoryItem], from_ms: int | None, to_ms: int | None
 ) -> HistoryItem:
     """Print the batches and gaps of a history, and return its totals.
 

@@ -67,7 +67,7 @@ class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since cl
         advice = f"{value!r}: use a number above 0 and up to {MAX_SPEED:g}, or max"
         try:
             speed = float(value)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             self.fail(advice, param, ctx)
         if not 0 < speed <= MAX_SPEED:
             self.fail(advice, param, ctx)

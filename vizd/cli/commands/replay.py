@@ -179,7 +179,7 @@ def _run_replay(replay: Replay) -> bool:
         while not running.done():
             concurrent.futures.wait([running], timeout=_MAX_WAIT_S)
         running.result()
-    except (KeyboardInterrupt, concurrent.futures.CancelledError):
+    except KeyboardInterrupt, concurrent.futures.CancelledError:
         running.cancel()
         return False
     finally:

@@ -62,7 +62,7 @@ async def _print_reports(output: Output, reports: Sequence[str]) -> None:
         output.print_report(markdown)
 
 
-def _reports_in_file(loaded: "LoadedFile", name: str, incident_id: str | None) -> list[str]:
+def _reports_in_file(loaded: LoadedFile, name: str, incident_id: str | None) -> list[str]:
     """Return the reports of the incidents in a file, the oldest first. Exit if there are none.
 
     :param incident_id: only this incident; ``None``: all.
@@ -95,7 +95,7 @@ def _no_incident_text(subject: str, wanted_id: str | None, all_ids: Sequence[str
     return f"{subject} has no incident {wanted_id!r}; it has {listed_ids}"
 
 
-def _load_file(output: Output, name: str) -> "LoadedFile":
+def _load_file(output: Output, name: str) -> LoadedFile:
     """Load an incident file, and print what is wrong with it. Exit if it cannot be loaded."""
     # Imported here because it loads the code of the daemon, which is slow.
     from vizd.daemon.loaded_file import load_path

@@ -65,7 +65,7 @@ async def _read_status(options: CommonOptions) -> tuple[Verdict, Model]:
             model = await _read_model(api)
             verdict = await _read_verdict(api, model)
             return verdict, model
-    except (LookupError, TypeError, AttributeError, msgspec.ValidationError):
+    except LookupError, TypeError, AttributeError, msgspec.ValidationError:
         # The JSON has another shape. An uncaught exception would exit with 1, which means a warning about the cluster.
         why = f"{options.url}: the answer is not understood; {VERSION_ADVICE}"
     except (DaemonError, ValueError) as error:

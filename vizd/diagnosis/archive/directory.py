@@ -25,7 +25,7 @@ from contextlib import suppress
 from functools import partial
 from io import BufferedReader, RawIOBase
 from pathlib import Path
-from typing import Any, BinaryIO, NamedTuple, TypeVar
+from typing import Any, BinaryIO, NamedTuple
 
 import msgspec
 
@@ -50,8 +50,6 @@ _MAX_JSON_BYTES = 4 * 1024 * 1024
 """No more of a JSON file is unpacked. It is far more than the largest entry, or the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
 """An incident file is read into memory in pieces of this size."""
-
-T = TypeVar("T")
 
 
 class Listing(NamedTuple):
@@ -148,7 +146,7 @@ class Directory:
         """Return the entry with this name; ``None`` if it is missing or damaged. Its files are then set aside."""
         try:
             entry = _read_json(self.path / f"{name}.{_ENTRY}", Entry)
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             # A new entry would replace or delete the parts, which can have events that the log has deleted.
             for suffix in reversed(_SUFFIXES):
                 self.set_aside(f"{name}.{suffix}")
@@ -247,7 +245,7 @@ def describe_error(error: Exception) -> str:
     return getattr(error, "strerror", None) or str(error)
 
 
-def _read_json(path: Path, content_type: type[T]) -> T:
+def _read_json[T](path: Path, content_type: type[T]) -> T:
     """Return the content of a file of compressed JSON.
 
     :raises OSError: the file can't be read.

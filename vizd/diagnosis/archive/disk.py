@@ -3,7 +3,6 @@
 import time
 from collections.abc import Callable
 from queue import Empty, SimpleQueue
-from typing import TypeVar
 
 from twisted.internet.defer import Deferred, execute
 from twisted.logger import Logger
@@ -16,7 +15,6 @@ __all__ = ["Disk"]
 
 _logger = Logger("vizd.archive")
 
-T = TypeVar("T")
 
 _HANGS_AFTER_S = 10
 """A job is reported after this time. The largest one reads or syncs a file, for which a slow disk needs seconds."""
@@ -55,7 +53,7 @@ class Disk:
         await self.run(self.directory.release)
         self._started_thread().stop()
 
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
+    def run[T](self, job: Callable[[], T]) -> Deferred[T]:
         """Run a blocking job in the thread, after all earlier jobs."""
         thread = self._started_thread()
 
@@ -68,7 +66,7 @@ class Disk:
         self._jobs.begin_job()
         return thread.run(run_and_count)
 
-    def read(self, job: Callable[[], T]) -> Deferred[T]:
+    def read[T](self, job: Callable[[], T]) -> Deferred[T]:
         """Like ``run``, for a job of an HTTP answer, which changes no file. It also works after ``stop``.
 
         The answers of a daemon continue when a new one replaces it. Each has one job at a time, so the limits on
@@ -84,7 +82,7 @@ class Disk:
         running.addCallback(lambda _: thread.stop())
         return result
 
-    def run_at_start(self, job: Callable[[], T]) -> Deferred[T]:
+    def run_at_start[T](self, job: Callable[[], T]) -> Deferred[T]:
         """Like ``run``, but block for the result, until ``START_WAIT_S`` after ``start`` at most."""
         outcomes: SimpleQueue[Deferred[T]] = SimpleQueue()
         running = self.run(lambda: outcomes.put(execute(job)))

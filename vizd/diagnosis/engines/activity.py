@@ -70,7 +70,7 @@ class Counts(msgspec.Struct, array_like=True):
                 by_shard[facet.shard] = by_shard.get(facet.shard, 0) + count
                 by_node[node] = by_node.get(node, 0) + count
 
-    def add(self, other: "Counts") -> None:
+    def add(self, other: Counts) -> None:
         """Add other counts."""
         _add_counts(self.by_shard, other.by_shard)
         _add_counts(self.by_node, other.by_node)

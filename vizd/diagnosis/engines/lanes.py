@@ -78,7 +78,7 @@ class _Group:
     longest: Span
     outcome: Outcome
 
-    def add(self, other: "_Group") -> None:
+    def add(self, other: _Group) -> None:
         self.from_ms = min(self.from_ms, other.from_ms)
         self.until_ms = max(self.until_ms, other.until_ms)
         self.count += other.count

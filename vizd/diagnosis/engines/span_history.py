@@ -53,7 +53,7 @@ class SpanHistory(msgspec.Struct):
         while self.newest and _last_ms(self.newest[0]) < before_ms:
             del self.newest[0]
 
-    def copy(self, time_range: TimeRange) -> "SpanHistory":
+    def copy(self, time_range: TimeRange) -> SpanHistory:
         """Return a copy with at least the spans of a time range."""
         from_ms, to_ms = time_range
         newest = [span for span in self.newest if span.from_ms <= to_ms and _last_ms(span) >= from_ms]

@@ -108,7 +108,7 @@ class Evidence(msgspec.Struct, omit_defaults=True):
     elections: list[tuple[int, int]] = []
     contests: list[tuple[int, Contest]] = []
 
-    def extend(self, other: "Evidence") -> None:
+    def extend(self, other: Evidence) -> None:
         """Append the rows of ``other`` to each table."""
         for table in self.__struct_fields__:
             getattr(self, table).extend(getattr(other, table))

@@ -65,12 +65,12 @@ class Recurrence(msgspec.Struct, array_like=True, frozen=True):
         """Return whether the last spell ended too long ago to be continued."""
         return self.ended_ms is not None and now_ms - self.ended_ms > _REMEMBERED_MS
 
-    def ended(self, at_ms: int, *, has_recovered: bool) -> "Recurrence":
+    def ended(self, at_ms: int, *, has_recovered: bool) -> Recurrence:
         """Return it with its spell ended. If that has ended already, only a recovery is added."""
         ended_ms = max(at_ms, self.began_ms) if self.ended_ms is None else self.ended_ms
         return replace(self, ended_ms=ended_ms, has_recovered=self.has_recovered or has_recovered)
 
-    def resumed(self, spell: "Recurrence", now_ms: int) -> "Recurrence":
+    def resumed(self, spell: Recurrence, now_ms: int) -> Recurrence:
         """Return it with a further spell, which is noticed at ``now_ms``."""
         if self.ended_ms is None:
             return self

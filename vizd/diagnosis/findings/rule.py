@@ -7,7 +7,7 @@ It has no clock, and does not open findings itself. ``rules/two_processes.py`` i
 
 from collections.abc import Container, Hashable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from vizd.diagnosis.findings.cases import Cases
 from vizd.diagnosis.findings.finding import FindingStore
@@ -23,11 +23,8 @@ from vizd.state.snapshots import CopiedDict
 
 __all__ = ["Guidance", "NodeRule", "Rule", "Subjects", "Threshold", "Wording", "after_s", "is_engine_stopped"]
 
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 
-
-class Subjects(CopiedDict[K, V]):
+class Subjects[K: Hashable, V](CopiedDict[K, V]):
     """What a rule remembers about each subject, in the order of the ``set_newest`` calls.
 
     It is saved in the keyframes, and so survives a restart.

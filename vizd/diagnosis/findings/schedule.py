@@ -6,7 +6,7 @@ when it is due, so the schedule need not be saved. It can be rebuilt from the sa
 
 import heapq
 from collections.abc import Callable, Iterable, Iterator
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 __all__ = ["MAX_OUTDATED", "Schedulable", "Schedule"]
 
@@ -26,10 +26,7 @@ class Schedulable(Protocol):
     turn: int
 
 
-Item = TypeVar("Item", bound=Schedulable)
-
-
-class _Entry(NamedTuple, Generic[Item]):
+class _Entry[Item: Schedulable](NamedTuple):
     """An item with the time and the turn that it was given. Turns are unique, so items are never compared."""
 
     due_ms: int
@@ -42,7 +39,7 @@ class _Entry(NamedTuple, Generic[Item]):
         return self.item.due_ms is not None and self.item.turn == self.turn
 
 
-class Schedule(Generic[Item]):
+class Schedule[Item: Schedulable]:
     """The items that will be due, in a heap.
 
     A heap can't remove an entry quickly. So if an item is cancelled or gets an earlier time, its old entry stays. Such

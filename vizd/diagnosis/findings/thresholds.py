@@ -42,11 +42,11 @@ class Thresholds:
     replication_factor: int | None = None
     forget_after_ms: int = 86_400_000
 
-    def is_enabled(self, rule: "type[Rule]") -> bool:
+    def is_enabled(self, rule: type[Rule]) -> bool:
         """Return whether the rule is enabled."""
         return rule.name not in self.disabled
 
-    def values_of(self, rule: "type[Rule]") -> Mapping[str, int]:
+    def values_of(self, rule: type[Rule]) -> Mapping[str, int]:
         """Return the values of all thresholds of a rule, by name."""
         configured = self.values_by_rule.get(rule.name, {})
         return {threshold.name: configured.get(threshold.name, threshold.default) for threshold in rule.thresholds}
@@ -102,13 +102,13 @@ def _syntax_advice(text: str, error_index: int) -> str:
     return "use an object with the rules as keys"
 
 
-def _parse_enabled(rule: "type[Rule]", value: Any) -> bool:
+def _parse_enabled(rule: type[Rule], value: Any) -> bool:
     if not isinstance(value, bool):
         raise ValueError(f"{rule.name}: {_ENABLED} is {_json_text(value)}; use true or false")
     return value
 
 
-def _parse_threshold(rule: "type[Rule]", key: str, value: Any) -> int:
+def _parse_threshold(rule: type[Rule], key: str, value: Any) -> int:
     """Return the value of a threshold. Raise ``ValueError`` if the rule lacks the key or does not allow the value."""
     thresholds_by_name = {threshold.name: threshold for threshold in rule.thresholds}
     threshold = thresholds_by_name.get(key)

@@ -348,7 +348,7 @@ class Incident:
         closed_ms = self.observation.at_ms if self.observation else 0
         return max(self.to_ms + margin_ms, closed_ms + 1)
 
-    def as_of(self, at_ms: int) -> "Incident":
+    def as_of(self, at_ms: int) -> Incident:
         """Return this version at a later instant: the time without writes continues while shards take none."""
         impact = self.impact
         if impact.stopped_ms is not None:
@@ -391,7 +391,7 @@ class Summary:
     last_incident: str | None = None
     last_clause: str = ""
 
-    def as_of(self, at_ms: int) -> "Summary":
+    def as_of(self, at_ms: int) -> Summary:
         """Return the summary as it reads at an instant."""
         age = duration_text(at_ms - self.since_ms)
         return replace(self, also=self.also.replace(AGE, age), since_ms=0, last_clause="")

@@ -95,12 +95,12 @@ class Stopwatch(NamedTuple):
     counted: tuple[_EndedSpan, ...] = ()
 
     @classmethod
-    def of_spans(cls, spans: Sequence[_EndedSpan]) -> "Stopwatch":
+    def of_spans(cls, spans: Sequence[_EndedSpan]) -> Stopwatch:
         """Return a paused stopwatch that has counted some spans. There must be at least one."""
         paused_ms = max(to_ms for _, to_ms in spans)
         return cls(_covered_ms(spans), None, paused_ms, _join_ended(spans))
 
-    def follow(self, starts_ms: Sequence[int], now_ms: int) -> "Stopwatch":
+    def follow(self, starts_ms: Sequence[int], now_ms: int) -> Stopwatch:
         """Return the stopwatch running if a problem lasts, and paused if none does.
 
         :param starts_ms: the start of each problem that lasts now.
@@ -114,7 +114,7 @@ class Stopwatch(NamedTuple):
             return self.until(now_ms)
         return self
 
-    def until(self, end_ms: int) -> "Stopwatch":
+    def until(self, end_ms: int) -> Stopwatch:
         """Return the stopwatch as if it had been paused at this instant for the last time."""
         spans = list(self.counted)
         if self.running_since_ms is not None:
@@ -122,7 +122,7 @@ class Stopwatch(NamedTuple):
         kept = [(from_ms, min(to_ms, end_ms)) for from_ms, to_ms in spans if from_ms < end_ms]
         return Stopwatch(self._unlisted_ms + _covered_ms(kept), None, end_ms, _join_ended(kept))
 
-    def including(self, other: "Stopwatch") -> "Stopwatch":
+    def including(self, other: Stopwatch) -> Stopwatch:
         """Return one stopwatch in place of two. It runs if one of the two does, since the earlier start."""
         spans = [*self.counted, *other.counted]
         # The times that are no longer listed may overlap, so only the longer one counts.
@@ -133,7 +133,7 @@ class Stopwatch(NamedTuple):
             return paused
         return paused.until(running_since_ms)._replace(running_since_ms=running_since_ms)
 
-    def without(self, other: "Stopwatch") -> "Stopwatch":
+    def without(self, other: Stopwatch) -> Stopwatch:
         """Return the stopwatch without the time that another one counts too. Only its total and its start are valid."""
         if other.running_since_ms is not None:
             own = self.until(other.running_since_ms)

@@ -262,5 +262,5 @@ def _retry_after_s(response: requests.Response) -> float:
     """Return the pause that an answer asks for; 0 if it asks for none, or in an invalid way."""
     try:
         return Retry().parse_retry_after(response.headers.get("Retry-After", "0"))
-    except (InvalidHeader, ValueError, OverflowError):
+    except InvalidHeader, ValueError, OverflowError:
         return 0

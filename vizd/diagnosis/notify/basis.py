@@ -19,6 +19,6 @@ class Basis(msgspec.Struct, frozen=True):
     log: str
     rules: str
 
-    def is_revised_by(self, present: "Basis | None") -> bool:
+    def is_revised_by(self, present: Basis | None) -> bool:
         """Return whether the same log is now judged by other rules."""
         return present is not None and present.log == self.log and present.rules != self.rules

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
 from twisted.internet.defer import TimeoutError as TimedOut
@@ -37,9 +37,6 @@ _HAND_OVER_S = 2
 _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
 
-R = TypeVar("R", bound=Subscriber)
-R_contra = TypeVar("R_contra", bound=Subscriber, contravariant=True)
-
 
 class Source(Protocol):
     """The incidents that a dispatcher reports."""
@@ -54,16 +51,16 @@ class Source(Protocol):
         """Return what else the schedule needs at each tick."""
 
 
-class Transport(Protocol[R_contra]):
+class Transport[R: Subscriber](Protocol):
     """Takes the messages of a dispatcher to the receivers."""
 
-    async def send(self, receiver: R_contra, message: Message) -> Attempt:
+    async def send(self, receiver: R, message: Message) -> Attempt:
         """Send a message. A failure is reported in the result."""
 
-    def report_sent(self, receiver: R_contra) -> None:
+    def report_sent(self, receiver: R) -> None:
         """Process a success after which no recipient of a receiver waits for another attempt."""
 
-    def report_dropped(self, receiver: R_contra, count: int) -> None:
+    def report_dropped(self, receiver: R, count: int) -> None:
         """Process the number of incidents that a receiver will never be told about."""
 
 
@@ -97,7 +94,7 @@ class _Term:
     failures: Counter[str] = field(default_factory=Counter)
 
 
-class Dispatcher(Generic[R]):
+class Dispatcher[R: Subscriber]:
     """Sends the messages about some incidents, if this daemon is the one that does.
 
     :ivar is_failing: none of the receivers works, here or at the daemon that sends.

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from copy import deepcopy
-from typing import TypeVar
 
 import msgspec
 
@@ -13,8 +12,6 @@ from vizd.diagnosis.notify.stake import ENDED, NOTHING, Stake
 from vizd.diagnosis.notify.state import Addressee, State, adopt_alerts, receiver_key_of
 
 __all__ = ["move_receivers"]
-
-T = TypeVar("T")
 
 
 def move_receivers(states: dict[str, State], members: Mapping[str, Sequence[Addressee]]) -> None:
@@ -54,7 +51,7 @@ def _move(receiver_key: str, source: State, target: State, severity: str) -> Non
     target.groups |= _take(source.groups, receiver_key)
 
 
-def _take(table: dict[str, T], receiver_key: str) -> dict[str, T]:
+def _take[T](table: dict[str, T], receiver_key: str) -> dict[str, T]:
     """Remove and return the entries of a receiver and of its groups."""
     keys = [key for key in table if receiver_key_of(key) == receiver_key]
     return {key: table.pop(key) for key in keys}

@@ -56,7 +56,7 @@ class Knowledge(msgspec.Struct):
     acknowledged_ms: int = 0
     acknowledging_ms: int = 0
 
-    def merge(self, other: "Knowledge", shared_shards: int) -> None:
+    def merge(self, other: Knowledge, shared_shards: int) -> None:
         """Add what the receiver knows about an incident that has become a part of this one."""
         self.confirmed = self.confirmed.merged_with(other.confirmed, shared_shards)
         self.confirmed_s = max(self.confirmed_s, other.confirmed_s)
@@ -348,7 +348,7 @@ class Notice(msgspec.Struct):
         """Note incidents that have become a part of this one."""
         self.merged_ids = tuple(dict.fromkeys([*self.merged_ids, *ids]))[-_MAX_MERGED_IDS:]
 
-    def include(self, part: "Notice", shared_shards: int) -> None:
+    def include(self, part: Notice, shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
         stake = self.stake.merged_with(part.stake, shared_shards)
         # The problems of an incident that has not paged yet can be the relapse of one that has.

@@ -104,7 +104,7 @@ class Receiver:
     def __str__(self) -> str:
         return f"line {self.place} ({self.service})"
 
-    def continue_from(self, earlier: "Receiver") -> None:
+    def continue_from(self, earlier: Receiver) -> None:
         """Keep the session and the timeouts of the same URL in an earlier version of the file."""
         self._logged_in_plugin = earlier._logged_in_plugin
         self._is_slow = earlier._is_slow

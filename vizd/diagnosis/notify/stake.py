@@ -68,22 +68,22 @@ class Stake(msgspec.Struct, frozen=True):
     is_forecast: bool = False
     setbacks: int = msgspec.field(default=0, name="deaths")
 
-    def is_worse_than(self, known: "Stake") -> bool:
+    def is_worse_than(self, known: Stake) -> bool:
         """Return whether somebody who knows the other stake has to be alerted."""
         has_come_true = known.is_forecast and not self.is_forecast
         has_grown = self.level > known.level or self.setbacks > known.setbacks
         return self.level != ENDED and (has_grown or has_come_true or self.harms_users_more_than(known))
 
-    def harms_users_more_than(self, known: "Stake") -> bool:
+    def harms_users_more_than(self, known: Stake) -> bool:
         """Return whether writes have stopped anew and are not back, or data may be lost for the first time."""
         has_stopped = self.shards > 0 and self.stops > known.stops
         return has_stopped or (self.may_have_lost_data and not known.may_have_lost_data)
 
-    def is_news_after(self, known: "Stake") -> bool:
+    def is_news_after(self, known: Stake) -> bool:
         """Return whether it differs in more than shards that ``Outage.take_late_verdicts`` has added."""
         return msgspec.structs.replace(self, shards=min(self.shards, known.shards)) != known
 
-    def merged_with(self, other: "Stake", shared_shards: int) -> "Stake":
+    def merged_with(self, other: Stake, shared_shards: int) -> Stake:
         """Return the stake of two incidents that have become one. Up to ``shared_shards`` are counted by both."""
         return Stake(
             level=max(self.level, other.level),
@@ -167,7 +167,7 @@ class Outage(msgspec.Struct):
         elif self.certain_s is None:
             self.certain_s = now_s
 
-    def precedes_page(self, paged: "Outage") -> bool:
+    def precedes_page(self, paged: Outage) -> bool:
         """Return whether all these shards had stopped before the last page of an outage."""
         return self.newest_stop_s is not None and self.newest_stop_s < paged.paged_s
 

@@ -69,7 +69,7 @@ class State(msgspec.Struct):
     groups: dict[str, frozenset[str]] = {}
     identities: dict[str, str] = {}
     severity: str | None = None
-    others: "list[State]" = []
+    others: list[State] = []
 
     @property
     def informed_keys(self) -> set[str]:
@@ -176,7 +176,7 @@ def is_joinable(stored: bytes) -> bool:
     """Return whether ``join_states`` can read a stored state."""
     try:
         msgspec.json.decode(stored, type=State)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return False
     return True
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
@@ -70,8 +70,6 @@ _SET = """
 if redis.call('HGET', KEYS[1], 'sender') == ARGV[1] then redis.call('HSET', KEYS[1], ARGV[2], ARGV[3]) end
 return 'ok'
 """
-
-T = TypeVar("T")
 
 
 class StoreUnavailable(Exception):
@@ -201,7 +199,7 @@ class FileStore(Store):
         self._newest = state
         await self._in_thread(lambda: self._replace_files(state))
 
-    async def _in_thread(self, call: Callable[[], T]) -> T:
+    async def _in_thread[T](self, call: Callable[[], T]) -> T:
         try:
             return await in_thread(self._reactor, call)
         except NoThread as error:

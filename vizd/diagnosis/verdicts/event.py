@@ -65,7 +65,7 @@ class LogTime(msgspec.Struct, array_like=True):
         self.previous_second = self.second
         self.second = window.start_ms // 1_000
 
-    def restore(self, stored: "LogTime") -> None:
+    def restore(self, stored: LogTime) -> None:
         """Take the values of a keyframe. This object is changed in place, because others refer to it."""
         for name in self.__struct_fields__:
             setattr(self, name, getattr(stored, name))

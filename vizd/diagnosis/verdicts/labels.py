@@ -148,7 +148,7 @@ class Labels:
             self._labels[node] = label
             self._label_counts[label] += 1
 
-    def with_labels(self, others: Mapping[int, str]) -> "Labels":
+    def with_labels(self, others: Mapping[int, str]) -> Labels:
         """Return labels for sentences, in which some nodes have other ones."""
         if all(self[node] == label for node, label in others.items()):
             return self

@@ -52,7 +52,7 @@ class Segment(msgspec.Struct, array_like=True):
                     known[key] = status
         return list(known.values())
 
-    def copy(self) -> "Segment":
+    def copy(self) -> Segment:
         """Return a copy that later changes leave as it is."""
         return Segment(self.changes_before, self.start, list(self.changes), list(self.elections))
 

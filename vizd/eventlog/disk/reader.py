@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 
@@ -41,7 +41,6 @@ _SELECT_BLOCK = {
 }
 _decode_pieces = msgspec.msgpack.Decoder(list[bytes]).decode
 
-T = TypeVar("T")
 BlockRequest = tuple[BlockHeader, EventsColumn]
 _BlockKey = tuple[int, EventsColumn]
 
@@ -219,7 +218,7 @@ class BlockCache:
         """
         return await self._run_in_thread(lambda reader: reader.read_keyframe(seq, STATE))
 
-    async def _run_in_thread(self, read: Callable[[Reader], T]) -> T:
+    async def _run_in_thread[T](self, read: Callable[[Reader], T]) -> T:
         """Call ``read`` in the next thread, round-robin."""
         self._request_count += 1
         thread, reader = self._readers[self._request_count % len(self._readers)]

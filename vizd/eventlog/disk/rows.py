@@ -13,7 +13,7 @@ from array import array
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 from zlib import crc32
 
 import msgspec
@@ -67,8 +67,6 @@ longer lists, which are not decoded.
 _ANY_SHARD = frozenset([None])
 """Replaces a set that is too large. It says "events without a shard", which pass every filter for shards."""
 
-T = TypeVar("T")
-
 
 class Damaged(ValueError):
     """Stored data is damaged."""
@@ -86,7 +84,7 @@ class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
     shards: frozenset[int | None]
 
     @classmethod
-    def of(cls, summary: WindowContents) -> "StoredSummary":
+    def of(cls, summary: WindowContents) -> StoredSummary:
         """Return the values of ``summary`` for a header, without the shards if they are too many."""
         shards = summary.shards
         if len(shards) > _MAX_SHARDS:
@@ -116,7 +114,7 @@ class _UnreadSummary(msgspec.Struct, array_like=True):
     shards: msgspec.Raw
 
 
-class _Header(msgspec.Struct, Generic[T], array_like=True):
+class _Header[T](msgspec.Struct, array_like=True):
     """The stored form of a ``BlockHeader``. ``origins`` has one item if all windows have the same origin.
 
     ``T`` is the type of the two summaries. They are written as ``StoredSummary``, but read as ``msgspec.Raw``, so that
@@ -180,7 +178,7 @@ def _checksum(body: bytes, seq: int, column: str) -> bytes:
     return crc32(body, crc32(place)).to_bytes(_CRC_BYTES, "big")
 
 
-def check_and_decode(stored: bytes | None, seq: int, column: str, decode: Callable[[bytes], T]) -> T:
+def check_and_decode[T](stored: bytes | None, seq: int, column: str, decode: Callable[[bytes], T]) -> T:
     """Check a result of ``add_checksum``, and return its decoded body.
 
     :raises Damaged: the checksum is wrong, or the data can't be decoded.

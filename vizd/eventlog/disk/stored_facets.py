@@ -42,7 +42,7 @@ class _FacetsByRow(dict[bytes, Facet | None]):
             self.clear()
         try:
             facet = STORED_FACETS[_decode_row(_ROW_HEADER + row)]
-        except (msgspec.DecodeError, ValueError, LookupError):
+        except msgspec.DecodeError, ValueError, LookupError:
             facet = None
         self[row] = facet
         return facet

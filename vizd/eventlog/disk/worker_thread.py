@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from queue import SimpleQueue
 from threading import Thread
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IReactorFromThreads
@@ -11,13 +11,11 @@ from twisted.python.failure import Failure
 
 __all__ = ["IWorkerThread", "WorkerThread"]
 
-T = TypeVar("T")
-
 
 class IWorkerThread(Protocol):
     """Runs jobs that may block, one after the other. Tests have implementations without a thread."""
 
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
+    def run[T](self, job: Callable[[], T]) -> Deferred[T]:
         """Run ``job`` after all earlier jobs. The returned deferred fires with its result or its exception."""
 
     def stop(self) -> None:
@@ -46,7 +44,7 @@ class WorkerThread:
                 return
             job()
 
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
+    def run[T](self, job: Callable[[], T]) -> Deferred[T]:
         done: Deferred[T] = Deferred()
 
         def run_and_report() -> None:

@@ -9,7 +9,7 @@ import re
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from OpenSSL import crypto
 from twisted.internet.error import ConnectError, DNSLookupError
@@ -39,8 +39,6 @@ _MOVED = re.compile(r"\bMOVED \d+ (\S*):(\d+)")
 """How a node of a cluster refers to another one: ``MOVED slot host:port``."""
 _UNKNOWN_HOSTS = ("", "?")
 """What a node of a cluster answers if it does not know the host of another node. Its own host is used then."""
-
-T = TypeVar("T")
 
 
 class _Redirect(NamedTuple):
@@ -149,7 +147,7 @@ class Connector:
             address, is_from_sentinel = redirect
         raise RedisError(f"{self.address}: more than {MAX_REDIRECTS} redirects, the last one to {address}")
 
-    async def _connect_to(
+    async def _connect_to[T](
         self, address: RedisAddress, log_in: Callable[[RedisConnection], Awaitable[T]]
     ) -> tuple[RedisConnection, T]:
         """Try the IP addresses of a host until ``log_in`` succeeds. Return that connection and the result."""

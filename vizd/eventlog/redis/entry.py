@@ -75,7 +75,7 @@ class StoredEntry:
     packed: bytes
 
     @classmethod
-    def parse(cls, entry: bytes) -> "StoredEntry":
+    def parse(cls, entry: bytes) -> StoredEntry:
         """Parse an entry of the stream.
 
         :raises ValueError: the entry is invalid.

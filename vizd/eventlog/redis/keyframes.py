@@ -48,7 +48,7 @@ class KeyframeName:
         return f"{self.epoch.hex()} {position.seq} {position.total_events} {position.end_ms}"
 
     @classmethod
-    def parse(cls, text: bytes) -> "KeyframeName":
+    def parse(cls, text: bytes) -> KeyframeName:
         """Parse the result of ``text``.
 
         :raises ValueError: it has another form.

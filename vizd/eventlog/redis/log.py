@@ -109,7 +109,7 @@ class RedisLog(BaseRedisLog):
             origin=origin,
             point=starting_point.read_point,
             clock=self._clock,
-            sentinel=SentinelWatch(connector, reactor),
+            sentinel_watch=SentinelWatch(connector, reactor),
             monotonic=monotonic,
             pace_s=pace_s,
             continue_at=self._continue_at,

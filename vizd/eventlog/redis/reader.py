@@ -121,7 +121,7 @@ class StreamReader:
         origin: str,
         point: ReadPoint,
         clock: RedisClock,
-        sentinel: SentinelWatch,
+        sentinel_watch: SentinelWatch,
         monotonic: Callable[[], float],
         pace_s: float,
         continue_at: Callable[[Position], None],
@@ -134,7 +134,7 @@ class StreamReader:
         :param continue_at: is called with the position before each window. If it raises, the entry stays unread.
         :param on_entry: is then called with the id and the content of the entry, which already counts as read.
         """
-        self.sentinel = sentinel
+        self.sentinel = sentinel_watch
         self.read_until_s = monotonic()
         self._epoch = epoch
         self._origin = origin

@@ -66,10 +66,10 @@ class SentinelWatch:
 
         :raises RedisError: the Sentinel does not answer.
         """
-        sentinel = await self._connector.connect_to_sentinel()
+        connection = await self._connector.connect_to_sentinel()
         try:
             while True:
-                primaries = await sentinel_primaries(sentinel)
+                primaries = await sentinel_primaries(connection)
                 if self._has_warned:
                     self._has_warned = False
                     _logger.info("the Sentinel answers again")
@@ -79,7 +79,7 @@ class SentinelWatch:
                         return primary
                 await deferLater(self._reactor, ASK_INTERVAL_S)
         finally:
-            await sentinel.close()
+            await connection.close()
 
     async def confirm_primary(self, connection: RedisConnection) -> None:
         """Return when the entries that were just read may be processed.

@@ -45,7 +45,7 @@ class Pace:
     stall_ms: float
 
     @classmethod
-    def for_cluster(cls, engines: int, shards: int, rate: int) -> "Pace":
+    def for_cluster(cls, engines: int, shards: int, rate: int) -> Pace:
         """Return the pace for a cluster.
 
         :param engines: number of replicas of all shards.

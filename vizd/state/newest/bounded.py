@@ -79,7 +79,7 @@ class BoundedEntries:
     def _count_fitting(self, keys: Sequence[bytes], fragments: Sequence[bytes]) -> int:
         """Return how many of these entries fit into the bounds, from the first one on."""
         fitting_by_keys = max(0, self._max_keys - len(self))
-        running_bytes = list(accumulate(map(entry_bytes, keys, fragments)))
+        running_bytes = list(accumulate(map(entry_bytes, keys, fragments, strict=True)))
         fitting_by_bytes = bisect_right(running_bytes, self._max_bytes - self.memory_bytes)
         return min(fitting_by_keys, fitting_by_bytes)
 

@@ -81,7 +81,7 @@ class EntryChunk:
         self.replaced_by_seq += [_NOT_REPLACED] * added
         self.live_count += added
 
-    def append_live_entries(self, other: "EntryChunk") -> None:
+    def append_live_entries(self, other: EntryChunk) -> None:
         """Append the live entries of ``other``. They must not be older than the entries of this chunk."""
         is_live = list(map(_NOT_REPLACED.__eq__, other.replaced_by_seq))
         self.append_rows(
@@ -231,7 +231,7 @@ class EntryChain:
                 raise ValueError("a key occurs twice")
             self._chunks.insert(0, chunk)
             self._by_number[chunk.number] = chunk
-        self.memory_bytes += sum(map(entry_bytes, keys, fragments))
+        self.memory_bytes += sum(map(entry_bytes, keys, fragments, strict=True))
 
     def oldest(self) -> tuple[bytes, int]:
         """Return the key and ``end_ms`` of the oldest entry. The chain must not be empty."""

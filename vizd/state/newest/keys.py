@@ -95,7 +95,7 @@ class _KeyLayout:
     is_leadership: bool
 
     @classmethod
-    def of(cls, kind: Kind) -> "_KeyLayout":
+    def of(cls, kind: Kind) -> _KeyLayout:
         # The first node of a facet is the subject of the event, or the publisher if the event has no subject.
         first_node = kind.subject or kind.type.subject or "publisher"
         json_names = [name for name in kind.key if name not in ("shard", first_node)]

@@ -319,7 +319,7 @@ class Projection:
         """
         # All events of a slice are of one class.
         rank = KEYED_CLASSES.index(events.facets[0].kind.event_class)
-        keys = list(map(self._keys.key_of, events.facets, events.fragments))
+        keys = list(map(self._keys.key_of, events.facets, events.fragments, strict=True))
         return self._entries.prepend_events(rank, keys, events)
 
     def restore_term(self, key: bytes, shard_term: ShardTerm) -> None:

@@ -50,7 +50,7 @@ class ChainView:
     expired_before_ms: int | None
 
     @classmethod
-    def of(cls, entries: EntryChain, expired_before_ms: int | None = None) -> "ChainView":
+    def of(cls, entries: EntryChain, expired_before_ms: int | None = None) -> ChainView:
         """Return a view of the current entries."""
         chunks = entries.chunks()
         return cls(chunks, last_chunk_rows=len(chunks[-1]), expired_before_ms=expired_before_ms)

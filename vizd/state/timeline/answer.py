@@ -151,7 +151,7 @@ class _TimelineJson:
             if earlier is None:
                 counts[index] = tuple(unpack_counts(record))
             else:
-                counts[index] = tuple(map(add, earlier, unpack_counts(record)))
+                counts[index] = tuple(map(add, earlier, unpack_counts(record), strict=False))
             if record_number % _RECORDS_PER_PART == 0:
                 yield _Part(cost=_RECORDS_PER_PART)
         for second in self._timeline.seconds_without_events:

@@ -39,7 +39,7 @@ class LivenessHistory:
         return pack_column(self._seconds), bytes(self._states)
 
     @classmethod
-    def from_columns(cls, seconds: bytes, states: bytes) -> "LivenessHistory":
+    def from_columns(cls, seconds: bytes, states: bytes) -> LivenessHistory:
         """Return the history for which ``to_columns`` has returned these values."""
         history = cls()
         history._seconds = unpack_column("Q", seconds)

@@ -38,7 +38,7 @@ class OpenValues:
 
     def add_window(self, window: Window, second: int) -> None:
         """Add the events of a window that starts in ``second``. Reports of Swim go directly to their nodes."""
-        self._counts = list(map(add, self._counts, window.counts))
+        self._counts = list(map(add, self._counts, window.counts, strict=False))
         self._count_fsyncs(window)
         self._add_decoded_events(window, second)
 

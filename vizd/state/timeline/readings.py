@@ -43,11 +43,11 @@ class Requests(NamedTuple):
     failed: int
     total_ms: float
 
-    def plus(self, other: "Requests | None") -> "Requests":
+    def plus(self, other: Requests | None) -> Requests:
         """Return the sums of both."""
         if other is None:
             return self
-        return Requests(*map(add, self, other))
+        return Requests(*map(add, self, other, strict=True))
 
     @property
     def answered(self) -> int:
@@ -79,11 +79,11 @@ class Operations(NamedTuple):
     reads_failed: int
     reads_unanswered: int
 
-    def plus(self, other: "Operations | None") -> "Operations":
+    def plus(self, other: Operations | None) -> Operations:
         """Return the sums of both."""
         if other is None:
             return self
-        return Operations(*map(add, self, other))
+        return Operations(*map(add, self, other, strict=True))
 
     def rates(self) -> dict[str, float]:
         """Return each count as a number per second, by its name."""

@@ -56,7 +56,7 @@ class Columns(NamedTuple):
     sizes: bytes
     records: bytes
 
-    def plus_record(self, start_s: int, record: bytes) -> "Columns":
+    def plus_record(self, start_s: int, record: bytes) -> Columns:
         """Return the columns with one more record at the end."""
         return Columns(
             starts=self.starts + pack_column(array("Q", [start_s])),
@@ -146,7 +146,7 @@ class _Tier:
         starts, sizes, records = self._copy_range(from_s, to_s)
         return Columns(pack_column(starts), pack_column(sizes), records)
 
-    def _copy_range(self, from_s: int, to_s: int) -> tuple["array[int]", "array[int]", bytes]:
+    def _copy_range(self, from_s: int, to_s: int) -> tuple[array[int], array[int], bytes]:
         """Return the starts, the sizes and the joined bytes of the records that start in [from_s, to_s)."""
         first = bisect_left(self._starts, from_s)
         end = bisect_left(self._starts, to_s, lo=first)

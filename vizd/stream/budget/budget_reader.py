@@ -72,16 +72,16 @@ class BudgetReader:
     def key(self) -> Hashable:
         return self.stream, self._unsent.is_in_positions
 
-    def copy(self) -> "BudgetReader":
+    def copy(self) -> BudgetReader:
         reader = copy(self)
         # A group may outlast the client whose reader it copies, and that client's ``UnsentState`` may change.
         reader._unsent = copy(self._unsent)
         return reader
 
-    def is_at_position_of(self, other: "BudgetReader") -> bool:
+    def is_at_position_of(self, other: BudgetReader) -> bool:
         return self._next_number == other._next_number
 
-    def merge_reader(self, other: "BudgetReader") -> None:
+    def merge_reader(self, other: BudgetReader) -> None:
         # Both have read the same batches, so no event between their positions is for these clients.
         self.position = max(self.position, other.position, key=_seq)
         if self.waiting_since is None:
@@ -90,7 +90,7 @@ class BudgetReader:
             self.waiting_since = min(self.waiting_since, other.waiting_since, key=_seq)
         self.position_sent_ms = min(self.position_sent_ms, other.position_sent_ms)
 
-    def move_to(self, other: "BudgetReader") -> None:
+    def move_to(self, other: BudgetReader) -> None:
         self._next_number = other._next_number
         self.position = other.position
         self.position_sent_ms = other.position_sent_ms

@@ -66,7 +66,7 @@ class ByteBudget:
         self._recent_entries: deque[_Entry] = deque()
         self._recent_bytes = 0
 
-    def copy(self) -> "ByteBudget":
+    def copy(self) -> ByteBudget:
         """Return an independent copy."""
         budget = copy(self)
         budget._recent_entries = self._recent_entries.copy()

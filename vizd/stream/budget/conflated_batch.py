@@ -62,7 +62,7 @@ class ConflatedBatch:
         """The phases and gauges that still wait came after this position; ``None``: none wait."""
         return self.waiting_since if self.has_waiting_values else None
 
-    def without_events_before(self, join_point: "JoinPoint") -> "ConflatedBatch":
+    def without_events_before(self, join_point: JoinPoint) -> ConflatedBatch:
         """Return the batch for a reader: it neither has nor counts events from before the reader joined."""
         # A provisional batch may repeat events, because they are all sent again when they are stored.
         if self.is_provisional:
@@ -96,7 +96,7 @@ class JoinPoint:
     counts: Sequence[int]
     position: Position
 
-    def after_batch(self, batch: ConflatedBatch) -> "JoinPoint | None":
+    def after_batch(self, batch: ConflatedBatch) -> JoinPoint | None:
         """Return the join point for the next batches; ``None``: they have no events from before it."""
         # A provisional batch neither sends nor counts the stored events that wait.
         if batch.is_provisional:

@@ -79,7 +79,7 @@ class Conflation:
         """
         self.counted_events += digest.events
         # A new list, because join points refer to the old one.
-        self.counts = list(map(add, self.counts, digest.counts))
+        self.counts = list(map(add, self.counts, digest.counts, strict=False))
         self.transitions += digest.transitions
 
         phases = self._phases

@@ -70,7 +70,7 @@ _FIRST_CONTROL_OPCODE = 8
 class _ProtocolSocket:
     """Implements ``dashboard.Socket`` for an Autobahn protocol, and is the producer of its transport."""
 
-    def __init__(self, protocol: "_Protocol", scheduler: ReadScheduler) -> None:
+    def __init__(self, protocol: _Protocol, scheduler: ReadScheduler) -> None:
         self._protocol = protocol
         # The transport has more methods than ``ITransport`` declares.
         self._transport = cast(Any, protocol.transport)

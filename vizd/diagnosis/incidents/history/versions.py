@@ -6,7 +6,7 @@ there are many, they are compressed, and the newest one becomes the first.
 
 from bisect import bisect_right
 from dataclasses import fields
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -22,8 +22,6 @@ _MAX_UNPACKED_BYTES = 16 * _CHUNK_BYTES
 """A chunk also has its first version, and the names of the fields."""
 _VERSION_BYTES = 20
 """What a version counts for ``History.size_bytes``, beside its fields."""
-
-T = TypeVar("T")
 
 
 class _Version(NamedTuple):
@@ -79,7 +77,7 @@ class History(msgspec.Struct, array_like=True):
             self.versions = [_Version(since_ms, _encode_fields(value, names))]
             self.size_bytes = 0
 
-    def at(self, at_ms: int, value_type: type[T]) -> T | None:
+    def at[T](self, at_ms: int, value_type: type[T]) -> T | None:
         """Return the version that held at an instant; ``None`` if there was none, or it was dropped."""
         encoded_fields: dict[str, bytes] = {}
         for version in self._versions_until(at_ms):
@@ -105,7 +103,7 @@ class History(msgspec.Struct, array_like=True):
         self.size_bytes = sum(version.size_bytes for version in self.versions[1:])
         self.packed.chunks = [chunk for chunk in self.packed.chunks if chunk.to_ms <= at_ms]
 
-    def copy(self, time_range: TimeRange) -> "History":
+    def copy(self, time_range: TimeRange) -> History:
         """Return a copy that later versions do not change. It has the newest version, and all of a time range."""
         return History(list(self.versions), self.size_bytes, self.packed.copy(time_range))
 

@@ -109,7 +109,7 @@ class Extent(msgspec.Struct):
             self.halved_ms = None
         self.away_ms |= dict.fromkeys(_away_nodes(incident), now_ms)
 
-    def include(self, other: "Extent") -> None:
+    def include(self, other: Extent) -> None:
         """Add what is known of an incident that has become a part of this one."""
         if self.is_less_severe_than(other.severity):
             self.severity = other.severity

@@ -48,7 +48,7 @@ class Response(msgspec.Struct):
                 self.dropped_until_ms = dropped.at_ms
         self.actions = tuple(actions)
 
-    def include(self, other: "Response") -> None:
+    def include(self, other: Response) -> None:
         """Take over an incident that has become a part of this one. The later acknowledgement goes on."""
         acknowledged = [each for each in (self, other) if each.acknowledgement]
         # Its reminders must not stop because somebody has acknowledged something else.

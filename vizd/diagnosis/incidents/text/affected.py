@@ -91,7 +91,7 @@ class AffectedShards:
         self.unseen = self.with_reason(*_UNSEEN_REASONS)
 
     @classmethod
-    def of_problems(cls, cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence]) -> "AffectedShards":
+    def of_problems(cls, cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence]) -> AffectedShards:
         """Return the shards whose writes some problems and absences can stop."""
         nodes = nodes_of(problem for problem in lasting if problem.harms_writes_of_node)
         nodes.update(absence.node for absence in absences)

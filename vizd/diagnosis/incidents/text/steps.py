@@ -6,7 +6,7 @@ series of what has ended, and these are joined with the new ones.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -67,8 +67,6 @@ _ABSENCE_TEMPLATES: Mapping[str, str] = {
 }
 _KINDS = (*_ABSENCE_TEMPLATES, BEGAN, OVER, LAPSED)
 """Steps of the same time are in this order."""
-
-T = TypeVar("T")
 
 
 def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tuple[list[Step], int]:
@@ -222,7 +220,7 @@ def _in_order(steps: Iterable[Step | Series]) -> list[Step | Series]:
     return sorted(steps, key=lambda step: step.at_ms)
 
 
-def _first_and_last(steps: list[T], count: int) -> list[T]:
+def _first_and_last[T](steps: list[T], count: int) -> list[T]:
     """Return at most ``count`` steps, without those in the middle. ``count`` must be at least 2."""
     if len(steps) <= count:
         return steps
@@ -230,7 +228,7 @@ def _first_and_last(steps: list[T], count: int) -> list[T]:
     return steps[: count - last_count] + steps[-last_count:]
 
 
-def _divide(items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -> Iterator[list[T]]:
+def _divide[T](items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -> Iterator[list[T]]:
     """Sort the items by time, and divide them at each pause of more than ``together_ms``."""
     series: list[T] = []
     for item in sorted(items, key=time_ms):

@@ -44,7 +44,7 @@ class Topic(msgspec.Struct, array_like=True, frozen=True):
     from_ms: int = 0
 
     @classmethod
-    def of(cls, incident: Incident) -> "Topic":
+    def of(cls, incident: Incident) -> Topic:
         """Return the topic of an incident whose problems last."""
         headline = incident.headline
         return cls(
@@ -68,7 +68,7 @@ class Topic(msgspec.Struct, array_like=True, frozen=True):
         """Whether the summary holds its sentences. Otherwise it is urgent, and each change is shown at once."""
         return self.hold_ms > 0
 
-    def as_true_now(self, members: Members) -> "Topic":
+    def as_true_now(self, members: Members) -> Topic:
         """Return a held topic in the past tense if a node that it calls partitioned is up again; else unchanged."""
         if not any(map(members.is_up, self.cut_nodes)):
             return self

@@ -67,7 +67,7 @@ class _BlindSpot(msgspec.Struct, array_like=True):
         """``to_ms``; 0 while it lasts."""
         return self.to_ms or 0
 
-    def is_together_with(self, other: "_BlindSpot") -> bool:
+    def is_together_with(self, other: _BlindSpot) -> bool:
         """Return whether both have the same kind and nearly the same times."""
         start_together = abs(self.from_ms - other.from_ms) < _TOGETHER_MS
         end_together = abs(self.end_ms - other.end_ms) < _TOGETHER_MS

@@ -134,7 +134,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
             self.resumed_ms = case.recurrence.began_ms
 
     @classmethod
-    def of_case(cls, rule: Rule, case: Case) -> "Problem":
+    def of_case(cls, rule: Rule, case: Case) -> Problem:
         """Return the problem of a case."""
         # The evidence of a loss of data can be much older: the first of two leaders may have led for hours.
         starts_when_seen = rule.traits.may_lose_data and not rule.traits.loses_data_at_start
@@ -154,7 +154,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         return problem
 
     @classmethod
-    def of_finding(cls, finding: Finding) -> "Problem":
+    def of_finding(cls, finding: Finding) -> Problem:
         """Return the problem of a finding, as far as the finding shows it."""
         to_ms = None if finding.open else finding.last_ms
         return cls(

@@ -247,7 +247,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.absences.append(absence)
         self.from_ms = min(self.from_ms, absence.since_ms)
 
-    def include(self, other: "Record") -> None:
+    def include(self, other: Record) -> None:
         """Take over the problems, absences and impact of another incident. Its measurements are dropped."""
         for problem in other.problems:
             self.add_problem(problem)

@@ -54,7 +54,7 @@ class Series(msgspec.Struct, array_like=True, frozen=True):
         """Whether it is about shards that take no writes, or probably none."""
         return bool(self.rule) and RULES_BY_NAME[self.rule].traits.is_outage
 
-    def including(self, other: "Series") -> "Series":
+    def including(self, other: Series) -> Series:
         """Return one series in place of two. ``other`` must not start before this one."""
         last = other if other.last_ms >= self.last_ms else self
         return replace(

@@ -90,7 +90,7 @@ class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
             step_s = 3_600
         return f"{free}, enough for about {duration_text(round(self.lasts_s / step_s) * step_s * 1_000)}"
 
-    def measured(self, at_ms: int, free_bytes: int, total_bytes: int, shards: int) -> "FreeSpace":
+    def measured(self, at_ms: int, free_bytes: int, total_bytes: int, shards: int) -> FreeSpace:
         """Return it after a further probe. ``shards`` is the number of shards that the node has now."""
         if self.samples and at_ms - self.samples[-1].at_ms < _SAMPLE_MS:
             return FreeSpace(free_bytes, total_bytes, self.rate, self.samples)

@@ -98,7 +98,7 @@ class Span(msgspec.Struct, frozen=True, array_like=True, gc=False):
         """What is known about its end now."""
         return self.outcomes[-1].end if self.outcomes else RUNNING
 
-    def with_outcome(self, outcome: Outcome) -> "Span":
+    def with_outcome(self, outcome: Outcome) -> Span:
         """Return the span with one more outcome."""
         return msgspec.structs.replace(self, outcomes=(*self.outcomes, outcome))
 
