@@ -3,31 +3,67 @@
     python -m bench.alarm FIRST_SEED COUNT
 
 Each story that breaks a promise of the alarm is printed as a timeline beside its messages. The exit status is then 1.
+A duty is a fault that has to ring. A mute pager is one that never rings: the judge must fail it for each duty.
 """
 
 import argparse
 import os
 import sys
-from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import replace
 from typing import NamedTuple
 
 from tests.support.stories.draw import draw_story
+from tests.support.stories.duties import find_duties
 from tests.support.stories.judge import Breach, Promise, judge
+from tests.support.stories.needless_pages import Doubt, explain_rings
 from tests.support.stories.play import play
 from tests.support.stories.timeline import timeline
 
 
 class _Result(NamedTuple):
+    """
+    :ivar excuses: for each ring that only an exception of the promise allows, that exception.
+    :ivar fails_if_mute: the judge finds a lost page if the rings are deleted.
+    """
+
     breaches: list[Breach]
     timeline: str
     ring_count: int
+    duty_count: int
+    excuses: list[Doubt]
+    fails_if_mute: bool
 
 
 def _check(seed: int) -> _Result:
     story = draw_story(seed)
     outcome = play(story)
-    return _Result(judge(story, outcome), timeline(story, outcome), len(outcome.rings))
+    duties = find_duties(story, outcome)
+    mute_breaches = judge(story, replace(outcome, rings=[]))
+    return _Result(
+        breaches=judge(story, outcome),
+        timeline=timeline(story, outcome),
+        ring_count=len(outcome.rings),
+        duty_count=len(duties),
+        excuses=[why for _, why in explain_rings(story, outcome, duties) if isinstance(why, Doubt)],
+        fails_if_mute=any(breach.promise is Promise.NO_LOST_PAGE for breach in mute_breaches),
+    )
+
+
+def _print_summary(results: list[_Result]) -> None:
+    duty_count = sum(result.duty_count for result in results)
+    ring_count = sum(result.ring_count for result in results)
+    with_duty = sum(result.duty_count > 0 for result in results)
+    failed_if_mute = sum(result.fails_if_mute for result in results)
+    print(f"Stories: {len(results)}. Duties: {duty_count}. Rings: {ring_count}.")
+    print(f"Stories with a duty: {with_duty}. Stories that a mute pager fails: {failed_if_mute}.")
+    print("Rings that an exception has excused:")
+    for doubt in Doubt:
+        print(f"  {doubt:50}{sum(result.excuses.count(doubt) for result in results):5}")
+    print("Stories with a breach:")
+    broken = [{breach.promise for breach in result.breaches} for result in results]
+    for promise in Promise:
+        print(f"  {promise:50}{sum(promise in promises for promises in broken):5}")
 
 
 def _parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
@@ -47,19 +83,15 @@ def _parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
 def main(arguments: list[str] | None = None) -> int:
     options = _parse_arguments(arguments)
     seeds = range(options.first_seed, options.first_seed + options.count)
-    broken = Counter[Promise]()
-    ring_count = 0
+    results = []
     with ProcessPoolExecutor(options.jobs) as pool:
         for result in pool.map(_check, seeds):
-            broken.update({breach.promise for breach in result.breaches})
-            ring_count += result.ring_count
+            results.append(result)
             if result.breaches or options.all:
                 breaches = (f"{breach.promise.upper()}: {breach.why}" for breach in result.breaches)
                 print(result.timeline, *breaches, "", sep="\n", flush=True)
-    print(f"{len(seeds)} stories, {ring_count} rings. Stories with a")
-    for promise in Promise:
-        print(f"  {promise:16}{broken[promise]:5}")
-    return int(bool(broken))
+    _print_summary(results)
+    return int(any(result.breaches for result in results))
 
 
 if __name__ == "__main__":

@@ -11,6 +11,10 @@ from bench import alarm
 class AlarmTests(SynchronousTestCase):
     def test_it_prints_a_story_beside_its_messages_and_counts_the_breaches(self) -> None:
         with redirect_stdout(StringIO()) as output:
-            status = alarm.main(["160", "--all", "--jobs", "1"])
+            status = alarm.main(["15", "--all", "--jobs", "1"])
         self.assertEqual(status, 0)
-        self.assertRegex(output.getvalue(), r"(?s)^seed 160: 3 nodes.* FREEZE of .*  lost page +0\n")
+        printed = output.getvalue()
+        self.assertRegex(printed, r"(?s)^seed 15: 3 nodes.* THE PAGER RINGS.*  lost page +0\n")
+        self.assertRegex(printed, r"Stories: 1\. Duties: [1-9]")
+        self.assertIn("Stories with a duty: 1. Stories that a mute pager fails: 1.", printed)
+        self.assertRegex(printed, r"excused:\n  shards at risk stop late +0\n")

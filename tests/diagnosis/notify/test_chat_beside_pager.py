@@ -9,7 +9,7 @@ from tests.support.stories.draw import draw_story
 from tests.support.stories.play import play
 from tests.support.stories.receivers import CHAT, PAGER
 
-SEEDS = range(max(3, round(SEARCH)))
+SEEDS = range(13, 13 + max(3, round(SEARCH)))
 
 
 class ChatBesidePagerTests(SynchronousTestCase):

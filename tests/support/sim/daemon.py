@@ -7,8 +7,9 @@ handling, registry, decoder, inbox, coalescer and log to the folds. Only the tra
 import asyncio
 import selectors
 from collections import defaultdict, deque
-from collections.abc import Callable
-from typing import Self
+from collections.abc import Callable, Iterator
+from itertools import chain
+from typing import NamedTuple, Self
 
 from twisted.internet.task import Clock
 
@@ -45,6 +46,21 @@ def troubled_node(scenario: str, rate: int, seed: int = SEED) -> int:
         node for node, uplink in cluster.uplinks.items() if uplink.is_paused or uplink.has_duplicate
     )
     return node
+
+
+class Keyframe(NamedTuple):
+    """:ivar later_windows: grows with the log."""
+
+    position: Position
+    pieces_by_part: dict[str, list[bytes]]
+    later_windows: list[Window]
+
+
+def _fold(folds: Folds, window: Window) -> None:
+    # Not with ``Folds.fold``, which only logs an error.
+    for each in folds.in_order:
+        if each is not folds.projection:
+            each.fold(window)
 
 
 class SimulatedDaemon:
@@ -86,13 +102,25 @@ class SimulatedDaemon:
         self._acks = AckPacer(self._ack_clock, self.calls.acknowledge_marks)
         self._watching = self.loop.create_task(self.calls.mark_silent_nodes())  # Loops keep weak references.
 
-    def start_again(self) -> None:
-        """After ``end``, start a daemon on the same log, from a keyframe of its last window."""
+    def take_keyframe(self) -> Keyframe:
+        """Return a keyframe of the last window, which must have been folded."""
         pieces_by_part = defaultdict(list)
         for part, piece in self.folds.keyframe_parts(whole=True):
             pieces_by_part[part].append(piece)
+        keyframe = Keyframe(self.log.head, pieces_by_part, later_windows=[])
+        self.log.listen(keyframe.later_windows.append)
+        return keyframe
+
+    def start_again(self, keyframe: Keyframe | None = None) -> None:
+        """After ``end``, start a daemon on the same log.
+
+        :param keyframe: it restores this one, and folds the later windows again; ``None``: one of the last window.
+        """
+        position, pieces_by_part, later_windows = keyframe or self.take_keyframe()
         folds = Folds(self.folds.settings)
-        folds.restore(self.log.head, pieces_by_part.__getitem__, lambda part: [pieces_by_part[part]])
+        folds.restore(position, pieces_by_part.__getitem__, lambda part: [pieces_by_part[part]])
+        for window in later_windows:
+            _fold(folds, window)
         self._start_process(folds)
         marks = [disconnect_mark(publisher, stored) for publisher, stored in folds.publishers if stored.connected]
         if marks:
@@ -126,6 +154,12 @@ class SimulatedDaemon:
         self.fold_until(self.now_ms)
         return self
 
+    def stand_still(self, seconds: float) -> None:
+        """Let this many seconds pass in which the nodes run, and the daemon is frozen or has ended."""
+        self.now_ms += round(1_000 * seconds)
+        self.loop.now_s += seconds
+        self.publish()
+
     def receive(self, seconds: float) -> Self:
         """Simulate this many seconds, but only store the windows. The folds have no effect on what is stored.
 
@@ -145,14 +179,10 @@ class SimulatedDaemon:
 
     def fold_until(self, at_ms: int) -> None:
         """Fold the stored windows that have ended by this time."""
-        folds = self.folds
         while self._unfolded and self._unfolded[0].end_ms <= at_ms:
             window = self._unfolded.popleft()
             self.folded_ms = window.end_ms
-            # Not with ``Folds.fold``, which only logs an error.
-            for each in folds.in_order:
-                if each is not folds.projection:
-                    each.fold(window)
+            _fold(self.folds, window)
 
     def end(self) -> Self:
         """Close the event loop, as a daemon does that is killed. ``run`` then needs ``start_again``."""
@@ -175,6 +205,8 @@ class Simulation(SimulatedDaemon):
 
     :ivar refused_nodes: nodes whose connections to the daemon are reset, and which can't open new ones.
     :ivar names: the name with which the next process of each node connects.
+    :ivar starting_nodes: nodes that are down, but whose new process is connected already. It sends no events.
+    :ivar strays: processes that use the number of a node, and are no part of the cluster.
     """
 
     def __init__(
@@ -196,19 +228,43 @@ class Simulation(SimulatedDaemon):
         self.cluster = SimulatedCluster(nodes, shards, rate, seed, start_ms, scenario, as_of_today)
         self.refused_nodes: set[int] = set()
         self.names = dict(self.cluster.names)
+        self.starting_nodes: set[int] = set()
+        self.strays: list[Process] = []
         self._incarnations = 0
         self._nodes: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
         self._ended: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
         """The processes whose end has not reached the daemon yet."""
 
     def has_unread(self) -> bool:
-        return any(process.unread for each in self._nodes.values() for process in each)
+        return any(process.unread for process in self._running_processes())
 
-    def start_again(self) -> None:
-        super().start_again()
-        for processes in self._nodes.values():
-            for process in processes:
-                process.move_to(self.loop, self.calls)
+    def _running_processes(self) -> Iterator[Process]:
+        return chain(*self._nodes.values(), self.strays)
+
+    def start_again(self, keyframe: Keyframe | None = None) -> None:
+        super().start_again(keyframe)
+        for process in self._running_processes():
+            process.move_to(self.loop, self.calls)
+
+    def process_of(self, node: int) -> Process:
+        """Return the process of a node that runs."""
+        return self._nodes[node][0]
+
+    def start_stray(self, node: int, name: str) -> Process:
+        """Start a further process with the number of a node."""
+        stray = self._process(node, name, MANY_EVENTS)
+        self.strays.append(stray)
+        return stray
+
+    def make_stray(self, node: int) -> Process:
+        """Take the process of a node out of the cluster, without ending it."""
+        stray = self._nodes[node].pop(0)
+        self.strays.append(stray)
+        return stray
+
+    def end_stray(self, stray: Process) -> None:
+        self.strays.remove(stray)
+        stray.end()
 
     def take_events(self) -> list[tuple[int, EncodedEvent]]:
         """Return the events that the nodes publish until ``now_ms``."""
@@ -220,9 +276,10 @@ class Simulation(SimulatedDaemon):
             by_node[node].append(event)
         for node, processes in self._nodes.items():
             uplink = self.cluster.uplinks[node]
-            wanted = 0 if node in self.cluster.down_nodes else 1 + uplink.has_duplicate
+            is_gone = node in self.cluster.down_nodes and node not in self.starting_nodes
+            wanted = 0 if is_gone else 1 + uplink.has_duplicate
             while len(processes) < wanted:
-                processes.append(self._process(node, uplink.max_buffered_events or MANY_EVENTS))
+                processes.append(self._process(node, self.names[node], uplink.max_buffered_events or MANY_EVENTS))
             if processes:
                 processes[0].emit(by_node[node])
             if node in self.refused_nodes:
@@ -235,10 +292,15 @@ class Simulation(SimulatedDaemon):
                 self._ended[node].append(processes.pop())
             while self._ended[node] and not uplink.is_paused:
                 self._ended[node].pop().end()
+        for stray in self.strays:
+            if stray.node in self.refused_nodes:
+                stray.disconnect()
+            else:
+                stray.speak(self.now_ms)
 
-    def _process(self, node: int, max_buffered_events: int) -> Process:
+    def _process(self, node: int, name: str, max_buffered_events: int) -> Process:
         self._incarnations += 1
-        hello = Hello(node=node, node_name=self.names[node], incarnation=self._incarnations)
+        hello = Hello(node=node, node_name=name, incarnation=self._incarnations)
         return Process(hello, max_buffered_events, self.loop, self.calls)
 
 

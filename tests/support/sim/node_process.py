@@ -22,11 +22,15 @@ _MAX_MESSAGE_EVENTS, _MAX_MESSAGE_BYTES = 10_000, 1_000_000
 class Process:
     """One process of a node. It connects when it first speaks. It reconnects when its stream ends with ABORTED or its
     number is in use, but not when another process has replaced it.
+
+    :ivar is_offline: it neither sends nor connects.
     """
 
     def __init__(
         self, hello: Hello, max_buffered_events: int, loop: asyncio.AbstractEventLoop, calls: PublishCalls
     ) -> None:
+        self.node = hello.node
+        self.is_offline = False
         self._hello = hello
         self._buffer = SendBuffer(max_buffered_events, _MANY_BYTES)
         self._loop = loop
@@ -48,6 +52,8 @@ class Process:
 
         :param now_ms: the time by the clock of the node.
         """
+        if self.is_offline:
+            return
         self._listen()
         if not self._stream.is_welcome:
             return

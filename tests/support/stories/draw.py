@@ -5,10 +5,14 @@ from random import Random
 
 from tests.support.stories.story import (
     FLUSHES_APART_S,
+    LINK_DOWN_S,
     LOOP_CRASH_S,
     OF_PROCESS,
+    SECOND_DEATH_S,
     SLOW_FLUSH_S,
     TAKEOVER_S,
+    TWIN_WAIT_S,
+    DaemonFault,
     Fault,
     Kind,
     OnCall,
@@ -23,18 +27,28 @@ _WEIGHTS = {
     Kind.CRASH: 6,
     Kind.FREEZE: 4,
     Kind.HANGING_DISK: 3,
+    Kind.FULL_DISK: 2,
     Kind.SLOW_DISK: 1,
     Kind.SLOW_FLUSHES: 1,
+    Kind.FAILED_FLUSH: 1,
     Kind.STALL: 3,
-    Kind.LOST_WRITE: 1,
+    Kind.LOST_WRITE: 2,
     Kind.PARTITION: 3,
     Kind.LEAVE: 2,
     Kind.RESTART_LOOP: 2,
     Kind.REPLACEMENT: 1,
     Kind.TAKEOVER: 1,
+    Kind.FAILING_START: 1,
+    Kind.HANGING_START: 1,
+    Kind.TWIN: 1,
+    Kind.WOKEN_PROCESS: 1,
+    Kind.BRIEF_TWIN: 1,
 }
-_OF_SEVERAL_NODES = (Kind.CRASH, Kind.FREEZE, Kind.HANGING_DISK, Kind.LEAVE)
+_OF_SEVERAL_NODES = (Kind.CRASH, Kind.FREEZE, Kind.HANGING_DISK, Kind.FULL_DISK, Kind.LEAVE)
 _OF_PLANNED_WORK = (Kind.CRASH, Kind.CRASH, Kind.LEAVE, Kind.REPLACEMENT, Kind.TAKEOVER)
+_EXCLUSIVE = (OF_PROCESS | {Kind.BRIEF_TWIN}, {Kind.HANGING_DISK, Kind.FULL_DISK})
+"""A node has at most one fault of each of these groups at a time."""
+_MAX_FAULT_S = 600
 _SEEN_S = 10
 """A silence that is meant to cover a fault lasts at least so much longer."""
 
@@ -42,13 +56,12 @@ _SEEN_S = 10
 def draw_story(seed: int) -> Story:
     rng = Random(seed)
     story = Story(seed, nodes=rng.choice((3, 3, 4, 5, 5, 6, 7)), faults=(), has_swim=rng.random() < 0.8)
-    story = _with_planned_work(rng, story) if rng.random() < 0.12 else _with_faults(rng, story)
+    story = replace(story, has_seeds=rng.random() < 0.5, swim_gives_up=rng.random() < 0.35)
+    story = _with_planned_work(rng, story) if rng.random() < 0.1 else _with_faults(rng, story)
     story = replace(story, faults=tuple(_with_forgetting(rng, story, fault) for fault in story.faults))
     if rng.random() < 0.25:
         story = replace(story, idle=(_span_near_fault(rng, story, lengths_s=(20, 60, 200)),))
-    if rng.random() < 0.3:
-        story = _with_downtime(rng, story)
-    story = replace(story, has_seeds=rng.random() < 0.5)
+    story = _with_downtimes(rng, story)
     # With dice of their own, so that the operators do not change the faults of a seed.
     return _with_operators(Random(f"operators {seed}"), story)
 
@@ -59,17 +72,17 @@ def _about(rng: Random, *choices_s: float) -> float:
 
 
 def _with_faults(rng: Random, story: Story) -> Story:
-    """Add up to three faults, which can overlap, and silences for some."""
+    """Add up to five faults, which can overlap, and silences for some."""
     at_s = _FIRST_FAULT_S
-    for _ in range(rng.choice((1, 2, 2, 3, 3))):
+    for _ in range(rng.choice((1, 2, 3, 3, 4, 4, 5, 5))):
         [kind] = rng.choices(list(_WEIGHTS), list(_WEIGHTS.values()))
         fault = _draw_fault(rng, story, kind, at_s)
         if any(_exclude_each_other(fault, other) for other in story.faults):
             continue
         story = replace(story, faults=(*story.faults, fault))
-        if rng.random() < 0.25:
+        if rng.random() < 0.2:
             story = replace(story, silences=(*story.silences, _draw_silence(rng, fault)))
-        at_s += _about(rng, 2, 10, 30, 60, 120)
+        at_s += _about(rng, 2, 10, 10, 30, 30, 60, 120)
     return story
 
 
@@ -94,7 +107,8 @@ def _draw_fault(rng: Random, story: Story, kind: Kind, at_s: float) -> Fault:
         count = rng.choice((1, 1, 1, 2, 2, rng.randint(1, story.nodes))) if kind in _OF_SEVERAL_NODES else 1
     nodes = rng.sample(range(1, story.nodes + 1), count)
 
-    length_s = _about(rng, 3, 10, 25, 50, 50, 90)
+    is_long = rng.random() < 0.06
+    length_s = rng.randint(200, _MAX_FAULT_S) if is_long else _about(rng, 3, 10, 25, 50, 50, 70, 70, 90, 120)
     amount = 0
     if kind is Kind.STALL:
         amount = rng.choice((0, 1))
@@ -107,8 +121,18 @@ def _draw_fault(rng: Random, story: Story, kind: Kind, at_s: float) -> Fault:
         length_s = TAKEOVER_S
     elif kind is Kind.LOST_WRITE:
         length_s = 1
+    elif kind is Kind.BRIEF_TWIN:
+        length_s = LINK_DOWN_S
+    elif kind is Kind.LEAVE and length_s > 10:
+        amount = rng.choice((0, min(40, int(length_s) - 5)))
+    elif kind is Kind.FAILING_START:
+        amount = rng.choice((1, 4, 12))
+    length_s += {Kind.HANGING_START: 30, Kind.TWIN: TWIN_WAIT_S, Kind.WOKEN_PROCESS: SECOND_DEATH_S}.get(kind, 0)
+
     apart_s = 0 if kind is Kind.PARTITION else _about(rng, 0, 5, 15, 40)
-    return Fault(kind, at_s, {node: at_s + length_s + index * apart_s for index, node in enumerate(nodes)}, amount)
+    lengths_s = (min(_MAX_FAULT_S, length_s + index * apart_s) for index in range(count))
+    repairs_s = {node: at_s + each_s for node, each_s in zip(nodes, lengths_s, strict=True)}
+    return Fault(kind, at_s, repairs_s, amount, has_other_name=kind is Kind.TWIN and rng.random() < 0.4)
 
 
 def _exclude_each_other(one: Fault, other: Fault) -> bool:
@@ -119,7 +143,7 @@ def _exclude_each_other(one: Fault, other: Fault) -> bool:
         return False
     if one.kind is other.kind is Kind.PARTITION:
         return True
-    is_alike = one.kind is other.kind or {one.kind, other.kind} <= OF_PROCESS
+    is_alike = one.kind is other.kind or any({one.kind, other.kind} <= group for group in _EXCLUSIVE)
     return is_alike and bool(one.nodes & other.nodes)
 
 
@@ -136,7 +160,7 @@ def _with_forgetting(rng: Random, story: Story, fault: Fault) -> Fault:
         return fault
     is_planned = all(story.is_silenced(at_s, fault.nodes) for at_s in fault.span)
     is_alone = not any(other.span.overlaps(*fault.span) for other in story.faults if other is not fault)
-    if is_planned and story.has_swim and is_alone:
+    if is_planned and story.has_swim and not story.swim_gives_up and is_alone:
         return fault
     forget_s = fault.span.to_s + (2 if is_planned else _about(rng, 5, 35))
     return replace(fault, repairs_s=dict.fromkeys(fault.nodes, forget_s), is_forgotten=True)
@@ -151,14 +175,22 @@ def _span_near_fault(rng: Random, story: Story, lengths_s: tuple[float, ...]) ->
     return Span(from_s, from_s + length_s)
 
 
-def _with_downtime(rng: Random, story: Story) -> Story:
-    """Add a restart of the daemon, unless an operator needs the daemon at that time."""
-    downtime = _span_near_fault(rng, story, lengths_s=(1, 7, 7, 20, 60))
+def _with_downtimes(rng: Random, story: Story) -> Story:
+    """Let the daemon stop at times, except when an operator needs it."""
+    pauses_s = [fault.at_s for fault in story.faults if fault.kind is Kind.WOKEN_PROCESS]
+    wanted = [Span(at_s + 5, at_s + 8) for at_s in pauses_s]
+    count = rng.choice((0, 0, 0, 0, 0, 1, 1, 2))
+    wanted += [_span_near_fault(rng, story, lengths_s=(1, 7, 7, 25, 60)) for _ in range(count)]
     requests_s = [silence.span.from_s for silence in story.silences]
     requests_s += [fault.span.to_s for fault in story.faults if fault.is_forgotten]
-    if any(downtime.overlaps(at_s - 6, at_s + 1) for at_s in requests_s):
-        return story
-    return replace(story, downtimes=(downtime,))
+    taken = [Span(at_s - 6, at_s + 1) for at_s in requests_s]
+    downtimes = []
+    for downtime in wanted:
+        if not any(downtime.overlaps(*span) for span in taken):
+            downtimes.append(downtime)
+            taken.append(Span(downtime.from_s - 6, downtime.to_s + 6))
+    daemon_fault = rng.choice([DaemonFault.RESTART, DaemonFault.KILL] if pauses_s else list(DaemonFault))
+    return replace(story, downtimes=tuple(sorted(downtimes)), daemon_fault=daemon_fault)
 
 
 def _with_operators(rng: Random, story: Story) -> Story:

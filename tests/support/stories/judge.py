@@ -1,21 +1,19 @@
 """Checks the outcome of a story against the promises of the alarm."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable
 from enum import StrEnum
-from itertools import pairwise
 from typing import NamedTuple
 
 from tests.support.stories.acknowledgements import find_lost_reminders, find_needless_reminders
-from tests.support.stories.lost_pages import ABOUT_LOSS, find_lost_pages, find_unreported_losses
-from tests.support.stories.needless_pages import find_needless_rings
+from tests.support.stories.durations import find_wrong_durations
+from tests.support.stories.duties import find_duties
+from tests.support.stories.good_news import find_hidden_faults
+from tests.support.stories.lost_pages import find_lost_pages
+from tests.support.stories.needless_pages import Blame, explain_rings
+from tests.support.stories.open_alerts import close_due_s, find_open_alerts
 from tests.support.stories.outcome import Outcome
 from tests.support.stories.statements import find_false_statements
 from tests.support.stories.story import Story
-
-_CLOSE_S = 180
-"""An alert closes within this time of the last repair."""
-_LOOP_RESTARTS = 3
-_MAX_LOOP_WAIT_S = 600
 
 
 class Promise(StrEnum):
@@ -32,34 +30,26 @@ class Breach(NamedTuple):
 
 
 def judge(story: Story, outcome: Outcome) -> list[Breach]:
-    breaches = [Breach(Promise.NO_LOST_PAGE, why) for why in find_lost_pages(story, outcome)]
-    breaches += [Breach(Promise.NO_LOST_PAGE, why) for why in find_unreported_losses(story, outcome)]
-    for ring, is_silenced in find_needless_rings(story, outcome):
-        promise = Promise.SILENT_WORK if is_silenced else Promise.NO_NEEDLESS_PAGE
-        breaches.append(Breach(promise, f"the pager rings at {ring.at_s:g} s"))
-    breaches += [Breach(Promise.EACH_ALERT_CLOSES, why) for why in _find_open_alerts(story, outcome)]
-    breaches += [Breach(Promise.NO_FALSE_STATEMENT, why) for why in find_false_statements(story, outcome)]
-    breaches += [Breach(Promise.NO_LOST_PAGE, why) for why in find_lost_reminders(story, outcome)]
-    breaches += [Breach(Promise.NO_NEEDLESS_PAGE, why) for why in find_needless_reminders(story, outcome)]
-    return breaches
+    duties = find_duties(story, outcome)
+    explained = list(explain_rings(story, outcome, duties))
+    closed_s = close_due_s(story)
+    open_alerts = find_open_alerts(outcome, closed_s)
 
+    def rings_with(blame: Blame) -> list[str]:
+        return [f"the pager rings at {ring.at_s:g} s" for ring, why in explained if why is blame]
 
-def _loop_wait_s(story: Story) -> float:
-    """Return for how long a further crash of a node that has restarted again and again is to be expected."""
-    intervals_s = []
-    for node in range(1, story.nodes + 1):
-        starts_s = sorted(span.to_s for fault in story.faults for span in fault.spans_without_process(node))
-        if len(starts_s) >= _LOOP_RESTARTS:
-            intervals_s += [later - earlier for earlier, later in pairwise(starts_s)]
-    return min(2 * max(intervals_s, default=0), _MAX_LOOP_WAIT_S)
-
-
-def _find_open_alerts(story: Story, outcome: Outcome) -> Iterator[str]:
-    due_s = story.last_change_s + _CLOSE_S + _loop_wait_s(story)
-    # The end of an incident says whether its loss still stands. Only then may an alert about a loss stay open.
-    has_loss = any(told.title.startswith("ENDED") and ABOUT_LOSS.search(told.text) for told in outcome.chat)
-    # That end can also be listed in the message about another incident.
-    has_loss |= any("alert about lost writes stays open" in told.text for told in outcome.chat)
-    for ring in outcome.rings:
-        if ring.is_open(due_s) and not (has_loss and ABOUT_LOSS.search(ring.told.text)):
-            yield f"the alert of {ring.at_s:g} s is still open at {due_s:g} s"
+    findings: list[tuple[Promise, Iterable[str]]] = [
+        (Promise.NO_LOST_PAGE, find_lost_pages(duties, outcome)),
+        (Promise.NO_LOST_PAGE, find_lost_reminders(story, outcome)),
+        (Promise.NO_NEEDLESS_PAGE, rings_with(Blame.NEEDLESS)),
+        (Promise.NO_NEEDLESS_PAGE, find_needless_reminders(story, outcome)),
+        (Promise.SILENT_WORK, rings_with(Blame.SILENCED)),
+        (
+            Promise.EACH_ALERT_CLOSES,
+            (f"the alert of {each.at_s:g} s is open at {closed_s:g} s" for each in open_alerts),
+        ),
+        (Promise.NO_FALSE_STATEMENT, find_false_statements(story, outcome)),
+        (Promise.NO_FALSE_STATEMENT, find_wrong_durations(story, outcome)),
+        (Promise.NO_FALSE_STATEMENT, find_hidden_faults(story, outcome, duties)),
+    ]
+    return [Breach(promise, why) for promise, whys in findings for why in dict.fromkeys(whys)]

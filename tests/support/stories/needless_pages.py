@@ -1,13 +1,15 @@
-"""Finds the rings for which the story has no reason. Each reason allows one ring."""
+"""Finds the reason of each ring in the story. Each reason allows one ring."""
 
 import math
 import re
 from collections.abc import Iterator
+from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
-from tests.support.stories.lost_pages import ABOUT_LOSS, due_s
+from tests.support.stories.duties import HANGING_START_S, PAGE_S, Duty, due_s
 from tests.support.stories.outcome import Outcome, Ring
-from tests.support.stories.story import Fault, Kind, Span, Story
+from tests.support.stories.reading import ABOUT_LOSS, Subject, Topic, names
+from tests.support.stories.story import OF_LOSS, OF_TWIN, Fault, Kind, Span, Story
 
 _ELECTION_S = 2
 """A shorter stop is no outage."""
@@ -22,42 +24,72 @@ _MIN_FLUSH_S = 30
 """No flush is overdue sooner."""
 _LATE_STOP_S = 20
 _BLOCKED_S = 12
-_BLOCKING_ALONE = (Kind.FREEZE, Kind.HANGING_DISK)
-_BLOCKING = (*_BLOCKING_ALONE, Kind.PARTITION)
+_TOPICS_OF_BLOCKED = {Kind.FREEZE: Topic.ABSENCE, Kind.HANGING_DISK: Topic.HANGING_DISK}
+_BLOCKING = (*_TOPICS_OF_BLOCKED, Kind.PARTITION)
 _STEP_S = 0.5
 _CERTAIN_STOP = re.compile(r"\d shards? takes? no writes")
+_AT_RISK = re.compile(r"probably take|may fail")
+
+
+class Doubt(StrEnum):
+    """The exceptions of the promise: the events look like those of a fault."""
+
+    LATE_STOP = "shards at risk stop late"
+    UNKNOWN_NODE = "an outage pages before its node is known"
+    POSSIBLE_LOSS = "an overdue flush, or a hung write that is lost"
+    IDLE_CLIENTS = "the clients stop as a replica fails"
+    UNSEEN_NODE = "a partition at a start, or a leave without Swim"
+
+
+class Blame(Enum):
+    NEEDLESS = auto()
+    SILENCED = auto()
+    """The ring has a reason, but a silence covers that."""
 
 
 class _Reason(NamedTuple):
-    """:ivar nodes: a silence for these covers it; empty: only one for the cluster does."""
+    """
+    :ivar nodes: a silence for these covers it; empty: only one for the cluster does.
+    :ivar doubt: the exception that allows it; ``None``: it is a real fault.
+    :ivar within_s: its time to page.
+    """
 
     span: Span
     nodes: frozenset[int] = frozenset()
+    doubt: Doubt | None = None
+    within_s: float = PAGE_S
 
 
 _Cause = list[_Reason]
 """Reasons that are one piece of news, such as a fault and the outage that it causes at once."""
 
 
-class NeedlessRing(NamedTuple):
-    """:ivar is_silenced: it has a reason, but a silence covers that."""
-
-    ring: Ring
-    is_silenced: bool
-
-
-def find_needless_rings(story: Story, outcome: Outcome) -> Iterator[NeedlessRing]:
+def explain_rings(story: Story, outcome: Outcome, duties: list[Duty]) -> Iterator[tuple[Ring, Doubt | Blame | None]]:
+    """Yield each ring with its excuse or its blame; with ``None`` if a fault or a worsening is its reason."""
     causes = _causes(story, outcome)
     for index, ring in enumerate(outcome.rings):
         current = [cause for cause in causes if any(_is_current(story, each, ring.at_s) for each in cause)]
         unsilenced = [cause for cause in current if any(_may_ring(story, each, ring.at_s) for each in cause)]
         earlier = outcome.rings[:index]
         if unsilenced:
-            causes.remove(min(unsilenced, key=lambda cause: max(each.span.to_s for each in cause)))
-        elif story.is_silenced(ring.at_s) or not _ends_doubt(story, ring, earlier):
-            yield NeedlessRing(ring, is_silenced=bool(current))
+            cause = min(unsilenced, key=lambda cause: max(each.span.to_s for each in cause))
+            causes.remove(cause)
+            is_doubtful = all(reason.doubt for each in unsilenced for reason in each)
+            yield ring, cause[0].doubt if is_doubtful else None
+        elif story.is_silenced(ring.at_s):
+            yield ring, Blame.SILENCED if current else Blame.NEEDLESS
+        elif _meets_new_duty(story, ring, earlier, duties):
+            yield ring, None
+        else:
+            yield ring, _ended_doubt(story, ring, earlier) or (Blame.SILENCED if current else Blame.NEEDLESS)
         # What was due by now is a part of this page, and can't excuse a later one.
         causes = [cause for cause in causes if not _was_due(story, cause, ring.at_s)]
+
+
+def _meets_new_duty(story: Story, ring: Ring, earlier: list[Ring], duties: list[Duty]) -> bool:
+    """Return whether a ring is the first since a duty has begun, and meets it."""
+    new = (duty for duty in duties if all(each.at_s < duty.span.from_s for each in earlier) and duty.is_met_by(ring))
+    return any(not story.is_silenced(ring.at_s, frozenset({duty.subject.node} - {None})) for duty in new)
 
 
 def _is_current(story: Story, reason: _Reason, at_s: float) -> bool:
@@ -85,28 +117,41 @@ def _may_ring(story: Story, reason: _Reason, at_s: float) -> bool:
 
 
 def _was_due(story: Story, cause: _Cause, at_s: float) -> bool:
-    return all(each.span.to_s < math.inf and due_s(story, each.span.from_s, each.nodes) < at_s for each in cause)
-
-
-def _ends_doubt(story: Story, ring: Ring, earlier: list[Ring]) -> bool:
-    """Return whether the events before a ring could not be told from those of a lesser fault, or of a worse one."""
-    if not earlier:
+    if any(each.span.to_s == math.inf for each in cause):
         return False
+    return all(due_s(story, each.span.from_s, each.nodes, each.within_s) < at_s for each in cause)
+
+
+def _ended_doubt(story: Story, ring: Ring, earlier: list[Ring]) -> Doubt | None:
+    """Return why the events before a ring could not be told from those of a lesser fault, or of a worse one."""
+    if not earlier:
+        return None
+    open_alerts = [each for each in earlier if each.is_open(ring.at_s)]
+    if _first_names_blocked_node(story, ring, open_alerts):
+        return Doubt.UNKNOWN_NODE
     previous = earlier[-1]
-    # An outage can page before the events show which node has failed. That node needs an alert, too.
-    named = {node for each in earlier if each.is_open(ring.at_s) for node in each.told.nodes}
-    failures = (fault for fault in story.faults if fault.kind in _BLOCKING_ALONE and fault.span.has(ring.at_s))
-    unnamed = {node for fault in failures for node in fault.nodes & ring.told.nodes - named}
-    if any(not story.is_silenced(ring.at_s, frozenset({node})) for node in unnamed):
-        return True
     if _CERTAIN_STOP.search(ring.told.text) and not _CERTAIN_STOP.search(previous.told.text):
         repairs_s = [at_s for fault in story.faults for at_s in fault.repairs_s.values()]
         has_repair = any(previous.at_s < at_s <= ring.at_s for at_s in repairs_s)
-        return "probably take" in previous.told.text and ring.at_s - previous.at_s >= _LATE_STOP_S and not has_repair
+        is_late = _AT_RISK.search(previous.told.text) and ring.at_s - previous.at_s >= _LATE_STOP_S
+        return Doubt.LATE_STOP if is_late and not has_repair else None
     # Until it finishes, a slow flush looks like one that has failed. Only an open alert says that this disk is slow.
     is_flushing = any(fault.kind is Kind.SLOW_FLUSHES and fault.span.has(ring.at_s - 5) for fault in story.faults)
-    is_known = any(each.is_open(ring.at_s) and ABOUT_LOSS.search(each.told.text) for each in earlier)
-    return is_flushing and bool(ABOUT_LOSS.search(ring.told.text)) and not is_known
+    is_known = any(ABOUT_LOSS.search(each.told.text) for each in open_alerts)
+    return Doubt.POSSIBLE_LOSS if is_flushing and ABOUT_LOSS.search(ring.told.text) and not is_known else None
+
+
+def _first_names_blocked_node(story: Story, ring: Ring, open_alerts: list[Ring]) -> bool:
+    """An outage can page before the events show which node has failed. That node needs an alert, too."""
+    for fault in story.faults:
+        if fault.kind not in _TOPICS_OF_BLOCKED or not fault.span.has(ring.at_s):
+            continue
+        for node in fault.nodes:
+            subject = Subject(_TOPICS_OF_BLOCKED[fault.kind], node)
+            is_new = names(ring.told, subject) and not any(names(each.told, subject) for each in open_alerts)
+            if is_new and not story.is_silenced(ring.at_s, frozenset({node})):
+                return True
+    return False
 
 
 def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
@@ -115,8 +160,8 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
     for outage in _worsenings(story, outcome):
         # If the outage rings through a silence, its fault rings again when it outlasts that silence.
         unsilenced = [(fault, cause) for fault, cause in cause_by_fault if not _is_only_silenced_by_node(story, fault)]
-        stopping = [(fault, cause) for fault, cause in unsilenced if fault.kind is not Kind.LOST_WRITE]
-        recent = [cause for fault, cause in stopping if 0 <= outage.from_s - fault.at_s <= _TOGETHER_S]
+        stopping = [(fault, cause) for fault, cause in unsilenced if fault.kind not in OF_LOSS]
+        recent = [cause for fault, cause in stopping if 0 <= outage.from_s - _harm_s(fault) <= _TOGETHER_S]
         for cause in recent:
             cause.append(_Reason(outage))
         if not recent:
@@ -125,40 +170,55 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
     for fault in story.faults:
         idle_spans = [idle for idle in story.idle if abs(idle.from_s - fault.at_s) <= _BLOCKED_S]
         if fault.kind in _BLOCKING:
-            causes += [[_Reason(idle)] for idle in idle_spans]
+            causes += [[_Reason(idle, doubt=Doubt.IDLE_CLIENTS)] for idle in idle_spans]
         # Until further writes end, a write that was skipped looks like one that hangs.
         if fault.kind is Kind.LOST_WRITE:
-            causes += [[_Reason(idle)] for idle in story.idle if idle.overlaps(fault.at_s, fault.at_s + _BLOCKED_S)]
+            pauses = (idle for idle in story.idle if idle.overlaps(fault.at_s, fault.at_s + _BLOCKED_S))
+            causes += [[_Reason(idle, doubt=Doubt.POSSIBLE_LOSS)] for idle in pauses]
+        # The pause of a machine is a fault of its own.
+        if fault.kind is Kind.WOKEN_PROCESS:
+            causes += [[_Reason(fault.spans_without_process(node)[0], fault.nodes)] for node in fault.nodes]
         # A node that is cut off around a start of the daemon looks frozen until it has reconnected.
         if fault.kind is Kind.PARTITION:
             starts_s = (each.to_s for each in story.downtimes if abs(each.to_s - fault.at_s) <= _BLOCKED_S)
-            causes += [[_Reason(Span(at_s, at_s), fault.nodes)] for at_s in starts_s]
+            causes += [[_Reason(Span(at_s, at_s), fault.nodes, Doubt.UNSEEN_NODE)] for at_s in starts_s]
             # It is a further reason for an outage that lasts.
             if any(stop.span.has(fault.at_s - _STEP_S) for stop in outcome.stops):
                 causes.append([_Reason(fault.span)])
     return [cause for cause in causes if cause]
 
 
+def _harm_s(fault: Fault) -> float:
+    """Return when a fault begins to do harm. A twin does none while it only waits."""
+    if fault.kind in OF_TWIN:
+        [node] = fault.nodes
+        return fault.spans_without_process(node)[-1].from_s
+    return fault.at_s
+
+
 def _is_only_silenced_by_node(story: Story, fault: Fault) -> bool:
-    at_s = fault.at_s + _TOGETHER_S
+    at_s = _harm_s(fault) + _TOGETHER_S
     return not story.is_silenced(at_s) and any(story.is_silenced(at_s, frozenset({node})) for node in fault.nodes)
 
 
 def _reasons_of(story: Story, fault: Fault) -> _Cause:
     """Return why a fault may ring by itself, without an outage."""
-    if fault.kind is Kind.LOST_WRITE:
+    if fault.kind in OF_LOSS:
         return [_Reason(Span(fault.at_s, math.inf))]
     if fault.kind is Kind.SLOW_FLUSHES:
         # If its node ends or is frozen meanwhile, nothing shows that a flush would have finished.
         others = (other for other in story.faults if other.span.overlaps(*fault.span))
         is_cut_short = any(other.spans_without_process(node) for other in others for node in fault.nodes)
         to_s = math.inf if is_cut_short else fault.span.to_s + 2 * _TOGETHER_S
-        return [_Reason(Span(fault.at_s + _MIN_FLUSH_S, to_s))]
+        return [_Reason(Span(fault.at_s + _MIN_FLUSH_S, to_s), doubt=Doubt.POSSIBLE_LOSS)]
     # Only Swim tells a leave from a crash.
     is_orderly = fault.kind is Kind.LEAVE and story.has_swim and story.has_daemon(fault.at_s - 5, fault.at_s + 1)
-    if is_orderly or fault.kind in (Kind.SLOW_DISK, Kind.PARTITION):
+    if is_orderly or fault.kind in (Kind.SLOW_DISK, Kind.PARTITION, Kind.BRIEF_TWIN):
         return []
-    return [_Reason(Span(fault.at_s, repair_s), frozenset({node})) for node, repair_s in fault.repairs_s.items()]
+    doubt = Doubt.UNSEEN_NODE if fault.kind is Kind.LEAVE else None
+    within_s = HANGING_START_S if fault.kind is Kind.HANGING_START else PAGE_S
+    spans = {node: Span(_harm_s(fault), repair_s) for node, repair_s in fault.repairs_s.items()}
+    return [_Reason(span, frozenset({node}), doubt, within_s) for node, span in spans.items()]
 
 
 def _worsenings(story: Story, outcome: Outcome) -> Iterator[Span]:

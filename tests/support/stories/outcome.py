@@ -1,10 +1,13 @@
-"""The result of a story: the truth about its shards, and what the receivers have got."""
+"""The result of a story: the truth that only the simulator knows, and what the receivers have got."""
 
 import math
+import re
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from tests.support.stories.story import Span
+from tests.support.stories.story import Kind, Span
+
+_NO_STATEMENT = re.compile(r"It began at|Incident:")
 
 
 class Told(NamedTuple):
@@ -21,6 +24,16 @@ class Told(NamedTuple):
     @property
     def text(self) -> str:
         return f"{self.title} {' '.join(self.body.split())}"
+
+    @property
+    def statements(self) -> list[str]:
+        """The title, and the lines that say what has happened: no times, advice or ids."""
+        lines = [self.title]
+        for paragraph in self.body.split("\n\n"):
+            # The advice can have several lines, and ends its paragraph.
+            before_advice, _, _ = paragraph.partition("What to do")
+            lines += [line for line in before_advice.splitlines() if line and not _NO_STATEMENT.match(line)]
+        return lines
 
     @property
     def nodes(self) -> set[int]:
@@ -51,6 +64,28 @@ class Stop(NamedTuple):
     shard: int
     span: Span
     is_planned: bool
+    replicas: frozenset[int]
+
+
+@dataclass
+class Loss:
+    """The engine that skips its next write, or starts a flush that fails.
+
+    :ivar moved_s: when its replica has moved to another node.
+    """
+
+    kind: Kind
+    at_s: float
+    node: int
+    shard: int
+    moved_s: float = math.inf
+
+
+class Confirmation(NamedTuple):
+    """Another member has reported through Swim that this node is dead."""
+
+    at_s: float
+    node: int
 
 
 @dataclass
@@ -73,6 +108,8 @@ class Outcome:
     """:ivar end_s: the story was played until then."""
 
     stops: list[Stop] = field(default_factory=list)
+    losses: list[Loss] = field(default_factory=list)
+    confirmations: list[Confirmation] = field(default_factory=list)
     rings: list[Ring] = field(default_factory=list)
     chat: list[Told] = field(default_factory=list)
     acknowledgements: list[Acknowledged] = field(default_factory=list)

@@ -9,40 +9,33 @@ from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import Clock
 
 from tests.support.notifications import FakeReceiver
-from tests.support.sim.daemon import Simulation
-from tests.support.sim.node_process import MANY_EVENTS
+from tests.support.sim.daemon import Keyframe, Simulation
+from tests.support.stories.duties import find_duties
+from tests.support.stories.faults import Faults
+from tests.support.stories.open_alerts import close_due_s, find_open_alerts
 from tests.support.stories.operators import Operators
-from tests.support.stories.outcome import Outcome, Stop
+from tests.support.stories.outcome import Confirmation, Outcome, Stop
 from tests.support.stories.receivers import CHAT, PAGER, Receivers
-from tests.support.stories.story import (
-    FLUSHES_APART_S,
-    REMINDER_S,
-    SLOW_FLUSH_S,
-    TAKEOVER_S,
-    Fault,
-    Kind,
-    Span,
-    Story,
-)
+from tests.support.stories.story import REMINDER_S, DaemonFault, Kind, Span, Story
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.service import TICK_S
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.diagnosis.notify.stores import MemoryStore
-from vizd.eventlog.marks import FORGOTTEN, PublisherId, PublisherMark
 from vizd.events.catalogue import EventClass
 from vizd.sim.model.encoded import EncodedEvent, decode_event
-from vizd.sim.model.replica import SLOWDOWN_MS
 from vizd.sim.scenarios.probes import report_probes_and_counters
+from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt
 
 _TICK_MS = 250
 _EVENTS_PER_SHARD = 10
 """In a second. Each replica then has some fsyncs in each second."""
 _MAX_RECONNECT_S = 5
 """The longest delay of a publisher between two attempts to connect."""
-_MAX_STALLED_ENGINES = 2
-_SLOWNESS = 40
+_KEEPALIVE_S = 18
+"""A publisher ends its connection to a daemon that is frozen for this time."""
+_MAX_KEYFRAME_AGE_S = 60
 _CALM_S = 20
 """A story goes on for at least this time after its last change."""
 _MAX_CALM_S = 800
@@ -64,22 +57,24 @@ class _Player(Simulation):
         self._receivers = receivers
         self._transport = Receivers(self._outcome, lambda: self._now_s)
         self._store = MemoryStore()
-        self._dispatcher: Dispatcher | None = self._new_dispatcher()
-        """``None`` while the daemon is down."""
+        self._dispatcher = self._new_dispatcher()
+        self._is_running = True
+        self._keyframe: Keyframe | None = None
+        """The newest one of a daemon that will be killed."""
         self._actions: dict[float, list[Callable[[], object]]] = defaultdict(list)
         self._stopped_since_s: dict[int, float] = {}
         self._planned_stops: set[int] = set()
 
         self._parts.membership.swim.has_seeds = story.has_seeds
+        self._parts.membership.swim.gives_up = story.swim_gives_up
         self._parts.schedule_repeatedly(first_ms=1_000, every_ms=1_000, act=report_probes_and_counters)
         self._operators = Operators(story, self._outcome, self, self._at)
         for idle in story.idle:
             self._at(idle.from_s, self._parts.pause_clients, 1_000 * idle.length_s)
-        for downtime in story.downtimes:
-            self._at(downtime.from_s, self._stop_daemon)
-            self._at(downtime.to_s, self._start_daemon, downtime)
+        self._schedule_downtimes()
+        faults = Faults(story, self._outcome, self, self._at, self._rng)
         for fault in story.faults:
-            self._at(fault.at_s, self._strike, fault)
+            self._at(fault.at_s, faults.strike, fault)
 
     @property
     def _now_s(self) -> float:
@@ -91,16 +86,27 @@ class _Player(Simulation):
 
     def play(self) -> Outcome:
         last_change_s = self._story.last_change_s
-        last_open_s = last_change_s + _CALM_S
-        while self._now_s < min(last_open_s + self._last_message_s(), last_change_s + _MAX_CALM_S):
-            self._step()
+        self._play_until(last_change_s + _CALM_S)
+        self._play_until(max((duty.due_s for duty in find_duties(self._story, self._outcome)), default=0))
+        # An alert is closed a moment after the end of its incident, and at the latest by this deadline.
+        closed_s = close_due_s(self._story)
+        last_open_s = self._now_s
+        while self._now_s < last_change_s + _MAX_CALM_S:
             if self.incidents.newest_open():
-                last_open_s = max(last_open_s, self._now_s)
+                last_open_s = self._now_s
+            awaits_close = self._now_s < closed_s and any(find_open_alerts(self._outcome, self._now_s))
+            if self._now_s >= last_open_s + self._last_message_s() and not awaits_close:
+                break
+            self._step()
         self.end()
         for shard in list(self._stopped_since_s):
             self._end_stop(shard)
         self._outcome.end_s = self._now_s
         return self._outcome
+
+    def _play_until(self, at_s: float) -> None:
+        while self._now_s < at_s:
+            self._step()
 
     def _last_message_s(self) -> float:
         """Return how long the end of the last incident can take. It says why an alert stays open."""
@@ -112,22 +118,25 @@ class _Player(Simulation):
         actions = self._actions[self._now_s]
         while actions:
             actions.pop(0)()
-        if self._dispatcher is None:
-            self.now_ms += round(1_000 * TICK_S)
-            self.publish()
-        else:
+        if self._is_running:
             self.run(TICK_S)
             ensureDeferred(self._dispatcher.tick())
             # A dispatcher only logs its errors.
             assert self._dispatcher.ticked_s == self._now_s, "a tick of the dispatcher has failed"
+        else:
+            self.stand_still(TICK_S)
         self._record_truth()
         self._operators.watch(self._now_s)
 
     def take_events(self) -> list[tuple[int, EncodedEvent]]:
         events = super().take_events()
-        if self._story.has_swim:
-            return events
-        return [(node, event) for node, event in events if not _is_swim(event)]
+        if not self._story.has_swim:
+            return [(node, event) for node, event in events if _swim_of(event) is None]
+        for _, event in events:
+            swim = _swim_of(event)
+            if swim is not None and swim.kind == SWIM_KIND_CONFIRM:
+                self._outcome.confirmations.append(Confirmation(self._now_s, swim.node))
+        return events
 
     # The truth.
 
@@ -141,13 +150,17 @@ class _Player(Simulation):
                     self._planned_stops.add(group.shard)
             elif group.shard in self._stopped_since_s:
                 self._end_stop(group.shard)
+        for loss in self._outcome.losses:
+            if loss.node not in self._parts.groups[loss.shard].replicas:
+                loss.moved_s = min(loss.moved_s, self._now_s)
 
     def _end_stop(self, shard: int) -> None:
         span = Span(self._stopped_since_s.pop(shard), self._now_s)
-        self._outcome.stops.append(Stop(shard, span, is_planned=shard in self._planned_stops))
+        replicas = frozenset(self._parts.groups[shard].replicas)
+        self._outcome.stops.append(Stop(shard, span, is_planned=shard in self._planned_stops, replicas=replicas))
         self._planned_stops.discard(shard)
 
-    # The daemon and its operators.
+    # The daemon.
 
     def _new_dispatcher(self) -> Dispatcher:
         dispatcher = Dispatcher(
@@ -162,77 +175,50 @@ class _Player(Simulation):
         self.incidents.listen(lambda incident, _: dispatcher.observe(incident))
         return dispatcher
 
+    def _schedule_downtimes(self) -> None:
+        started_s = 0.0
+        for downtime in self._story.downtimes:
+            if self._story.daemon_fault is DaemonFault.FREEZE:
+                self._schedule_freeze(downtime)
+                continue
+            if self._story.daemon_fault is DaemonFault.KILL:
+                age_s = self._rng.randint(1, _MAX_KEYFRAME_AGE_S)
+                self._at(max(started_s + 1, downtime.from_s - age_s), self._store_keyframe)
+            self._at(downtime.from_s, self._stop_daemon)
+            self._at(downtime.to_s, self._start_daemon, downtime)
+            started_s = downtime.to_s
+
+    def _schedule_freeze(self, downtime: Span) -> None:
+        self._at(downtime.from_s, setattr, self, "_is_running", False)
+        self._at(downtime.to_s, setattr, self, "_is_running", True)
+        if downtime.length_s > _KEEPALIVE_S:
+            self._at(downtime.from_s + _KEEPALIVE_S, self.refused_nodes.update, self.names)
+            self._at(downtime.to_s, self._let_nodes_reconnect, downtime)
+
+    def _store_keyframe(self) -> None:
+        self._keyframe = self.take_keyframe()
+
     def _stop_daemon(self) -> None:
         self.end()
-        self._dispatcher = None
+        self._is_running = False
         self.refused_nodes.update(self.names)
 
     def _start_daemon(self, downtime: Span) -> None:
-        self.start_again()
+        self.start_again(self._keyframe)
         self._dispatcher = self._new_dispatcher()
+        self._is_running = True
+        self._let_nodes_reconnect(downtime)
+
+    def _let_nodes_reconnect(self, downtime: Span) -> None:
         # The delay of a publisher doubles with each attempt.
         longest_ticks = round(min(downtime.length_s, _MAX_RECONNECT_S) / TICK_S)
         for node in self.names:
             self._at(self._now_s + TICK_S * self._rng.randint(0, longest_ticks), self.refused_nodes.discard, node)
 
-    def _forget(self, node: int, name: str) -> None:
-        publisher = PublisherId(node, name, incarnation=1)
-        self.append_mark(PublisherMark(publisher, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN))
 
-    # Faults.
-
-    def _strike(self, fault: Fault) -> None:
-        if fault.kind is Kind.PARTITION:
-            self._parts.membership.partition_network(fault.nodes, 1_000 * fault.span.length_s)
-            return
-        for node, repair_s in fault.repairs_s.items():
-            self._strike_node(fault, node, for_ms=1_000 * (repair_s - fault.at_s))
-
-    def _strike_node(self, fault: Fault, node: int, for_ms: float) -> None:
-        membership = self._parts.membership
-        # The engines that lead their shards come first.
-        engines = sorted(self._parts.engines_of(node), key=lambda each: self._parts.groups[each.shard].leader != node)
-        match fault.kind:
-            case Kind.CRASH:
-                membership.crash(node, for_ms)
-            case Kind.FREEZE:
-                membership.freeze(node, for_ms)
-            case Kind.LEAVE:
-                membership.leave(node, for_ms)
-            case Kind.RESTART_LOOP:
-                for down in fault.spans_without_process(node):
-                    self._at(down.from_s, membership.crash, node, 1_000 * down.length_s)
-            case Kind.REPLACEMENT:
-                self.names[node] += "b"
-                membership.crash(node, for_ms)
-            case Kind.TAKEOVER:
-                self._take_over(fault, node)
-            case Kind.HANGING_DISK:
-                membership.hang_disk(node, for_ms)
-            case Kind.SLOW_DISK:
-                slowest_ms = max(0, for_ms - 2 * SLOWDOWN_MS)
-                self._parts.disks[node].slow_down(self._parts.context.scheduler, _SLOWNESS, slowest_ms)
-            case Kind.SLOW_FLUSHES:
-                count = 1 + int((fault.span.length_s - SLOW_FLUSH_S) // FLUSHES_APART_S)
-                for index, engine in enumerate(engines[:count]):
-                    self._at(fault.at_s + index * FLUSHES_APART_S, engine.flush_slowly, 1_000 * SLOW_FLUSH_S)
-            case Kind.STALL:
-                for engine in engines[: self._rng.randint(1, _MAX_STALLED_ENGINES)]:
-                    engine.stall(for_ms, max_writes=fault.amount)
-            case Kind.LOST_WRITE:
-                for engine in engines[:1]:
-                    engine.write_counter.lose_write()
-
-    def _take_over(self, fault: Fault, node: int) -> None:
-        if fault.is_forgotten:
-            self._at(fault.span.to_s, self._forget, node, self.names[node])
-        self.names[node] += "b"
-        if self._dispatcher is not None:
-            self._process(node, MANY_EVENTS).speak(self.now_ms)
-        [(ended_s, _)] = fault.spans_without_process(node)
-        self._at(ended_s, self._parts.membership.crash, node, 1_000 * (fault.at_s + TAKEOVER_S - ended_s))
-
-
-def _is_swim(event: EncodedEvent) -> bool:
+def _swim_of(event: EncodedEvent) -> SwimEvt | None:
     _, event_class = event
-    return event_class is EventClass.TRANSITION and decode_event(event).HasField("swim")
+    if event_class is not EventClass.TRANSITION:
+        return None
+    decoded = decode_event(event)
+    return decoded.swim if decoded.HasField("swim") else None

@@ -3,40 +3,39 @@
 import re
 from collections.abc import Iterator
 
-from tests.support.stories.lost_pages import ABOUT_LOSS
 from tests.support.stories.outcome import Outcome, Told
-from tests.support.stories.story import OF_PROCESS, Fault, Kind, Span, Story
+from tests.support.stories.reading import ABOUT_LOSS
+from tests.support.stories.story import OF_LOSS, OF_PROCESS, OF_TWIN, Fault, Kind, Story
 
 _ENDED = OF_PROCESS - {Kind.FREEZE}
-_OF_DISK = {Kind.HANGING_DISK, Kind.SLOW_DISK, Kind.SLOW_FLUSHES}
+_OF_DISK = {Kind.HANGING_DISK, Kind.FULL_DISK, Kind.SLOW_DISK, Kind.SLOW_FLUSHES}
 _KINDS_BY_WORDS = {
     r"partition|(can't|could not) reach|cut off from": {Kind.PARTITION},
     r"\bdied\b|restart": _ENDED,
     r"\bleft\b": {Kind.LEAVE},
-    r"taken (its|the) number": {Kind.TAKEOVER},
+    r"taken (its|the) number": {Kind.TAKEOVER, *OF_TWIN},
     r"disk|fsync (is|was) slow": _OF_DISK,
-    r"fsyncs (have|had) stopped": {Kind.HANGING_DISK, Kind.PARTITION},
-    r"flush": {Kind.SLOW_FLUSHES, Kind.STALL},
+    r"disks? of [^;]* h[au]ng": {Kind.HANGING_DISK},
+    r"\bfull\b": {Kind.FULL_DISK},
+    r"fsyncs (have|had) stopped": {Kind.HANGING_DISK, Kind.FULL_DISK, Kind.PARTITION},
+    r"flush": {Kind.SLOW_FLUSHES, Kind.FAILED_FLUSH, Kind.STALL},
     r"never ended": {Kind.LOST_WRITE},
 }
 """The faults of which one must have happened if a title has these words."""
 _DEATHS = re.compile(r"nodes? ([\d, ]+(?:and \d+)?) died", re.IGNORECASE)
 _NEW_NAME = re.compile(r"node-(\d+)b")
 _STOPPED = re.compile(r"(\d+) shards? takes? no writes")
-_DURATION = re.compile(r"(?:took no writes|may have failed)[^.]* for (?:up to |at most )?(?:(\d+) min ?)?(?:(\d+) s)?")
 _SILENCE_S = 5
 """The daemon notices after this time that a node sends no data."""
 _STALE_S = 10
 """A statement about the present may be so old."""
-_ROUNDING_S = 2
-"""A duration is given in whole seconds, and the events that date its start and its end come once a second."""
 
 
 def find_false_statements(story: Story, outcome: Outcome) -> Iterator[str]:
     # The pager gets no other statements than the chat.
     for told in outcome.chat:
         faults = [fault for fault in story.faults if fault.at_s <= told.at_s]
-        wrong = [*_wrong_causes(faults, told), *_wrong_nodes(faults, told), *_wrong_impact(outcome, told)]
+        wrong = [*_wrong_causes(faults, told), *_wrong_nodes(faults, told), *_wrong_impact(story, outcome, told)]
         if ABOUT_LOSS.search(told.text) and not _may_have_lost(faults, told):
             wrong.append("no write can be lost")
         for why in wrong:
@@ -74,7 +73,7 @@ def _wrong_nodes(faults: list[Fault], told: Told) -> Iterator[str]:
 
 def _may_have_lost(faults: list[Fault], told: Told) -> bool:
     for fault in faults:
-        if fault.kind is Kind.LOST_WRITE:
+        if fault.kind in OF_LOSS:
             return True
         if fault.kind is Kind.SLOW_FLUSHES:
             during = (other for other in faults if other.kind in _ENDED and other.span.overlaps(*fault.span))
@@ -83,28 +82,15 @@ def _may_have_lost(faults: list[Fault], told: Told) -> bool:
     return False
 
 
-def _wrong_impact(outcome: Outcome, told: Told) -> Iterator[str]:
+def _wrong_impact(story: Story, outcome: Outcome, told: Told) -> Iterator[str]:
     recent = {stop.shard for stop in outcome.stops if stop.span.overlaps(told.at_s - _STALE_S, told.at_s)}
     for count in _STOPPED.findall(told.text):
         if int(count) > len(recent):
             yield f"{count} shards are said to take no writes, and {len(recent)} take none"
 
-    incident = told.incidents[0]
-    stops = [stop.span for stop in outcome.stops if stop.shard in incident["shards"] and not stop.is_planned]
-    if "Writes are back" in told.text and any(span.has(told.at_s - _STALE_S) and span.has(told.at_s) for span in stops):
+    lasting = [stop for stop in outcome.stops if stop.span.has(told.at_s - _STALE_S) and stop.span.has(told.at_s)]
+    unplanned = [stop for stop in lasting if not stop.is_planned]
+    if "Writes are back" in told.text and any(stop.shard in told.incidents[0]["shards"] for stop in unplanned):
         yield "writes are not back"
-
-    said_s = [60 * int(minutes or 0) + int(seconds or 0) for minutes, seconds in _DURATION.findall(told.text)]
-    if said_s and incident["state"] == "ended":
-        # An incident can date back to a leave, and so span an outage whose own incident has ended.
-        own = [span for span in stops if not _was_reported(outcome, span, before_s=told.at_s)]
-        during = [span.length_s for span in own if span.overlaps(incident["from_s"], incident["to_s"])]
-        if said_s[0] < max(during, default=0) - _ROUNDING_S:
-            yield f"the outage is said to have lasted {said_s[0]} s, and has lasted {max(during):g} s"
-
-
-def _was_reported(outcome: Outcome, stop: Span, before_s: float) -> bool:
-    """Return whether an earlier message has ended an incident with this stop, and said how long that was."""
-    earlier = (told for told in outcome.chat if stop.to_s <= told.at_s < before_s and _DURATION.search(told.text))
-    ended = (told.incidents[0] for told in earlier if told.incidents[0]["state"] == "ended")
-    return any(stop.overlaps(incident["from_s"], incident["to_s"]) for incident in ended)
+    if "All shards take writes" in told.text and unplanned and story.has_clients(told.at_s - _STALE_S, told.at_s):
+        yield "not all shards take writes"

@@ -28,7 +28,8 @@ class Membership:
     :ivar down_nodes: nodes whose processes do not run: dead or departed.
     :ivar frozen_nodes: nodes whose processes are stopped, and keep their connections.
     :ivar hung_since_ms: the nodes whose disks hang, each with the time since when.
-    :ivar unreachable_nodes: nodes that take no part in Raft: down, frozen, cut off from all, or with a disk that hangs.
+    :ivar full_disk_nodes: the nodes whose disks are full.
+    :ivar unreachable_nodes: nodes that take no part in Raft: down, frozen, cut off from all, or with a failed disk.
     :ivar isolated_nodes: one side of a network partition. These nodes reach each other, but not the rest.
     :ivar swim: what the nodes report about each other.
     """
@@ -55,6 +56,7 @@ class Membership:
         self.down_nodes = down_nodes
         self.frozen_nodes = frozen_nodes
         self.hung_since_ms: dict[int, int] = {}
+        self.full_disk_nodes: set[int] = set()
         self.unreachable_nodes: set[int] = set()
         self.isolated_nodes: set[int] = set()
         self._cut_off_nodes: set[int] = set()
@@ -101,6 +103,10 @@ class Membership:
             self.hung_since_ms[node] = self._context.scheduler.now_ms
             self._context.scheduler.after(for_ms, recover)
             self._propagate_change()
+
+    def fill_disk(self, node: int, for_ms: float) -> None:
+        """Let each write to the disk of ``node`` fail for ``for_ms``. Its Raft groups go on without it."""
+        self._add_for(self.full_disk_nodes, {node}, for_ms)
 
     def partition_network(self, side: Collection[int], for_ms: float) -> None:
         """Separate ``side`` from the other nodes for ``for_ms``. If some are isolated already, ``side`` joins them."""
@@ -170,7 +176,7 @@ class Membership:
         self._silent_nodes = self.down_nodes | self.frozen_nodes | self._cut_off_nodes
         # This set is changed in place, because Raft groups have a reference to it.
         self.unreachable_nodes.clear()
-        self.unreachable_nodes.update(self._silent_nodes, self.hung_since_ms)
+        self.unreachable_nodes.update(self._silent_nodes, self.hung_since_ms, self.full_disk_nodes)
 
     def _propagate_change(self) -> None:
         """Let the other nodes and the cluster notice that a fault has started or ended."""

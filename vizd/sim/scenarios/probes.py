@@ -18,6 +18,7 @@ _FAULT_S = 20
 _FAULT_TEXT = time_text(_FAULT_S * 1_000)
 _PROBES_TEXT = f"all nodes probe their disks; {schedule_text(_FIRST_FAULT_MS, _EVERY_MS)}"
 _GIB = 1 << 30
+_NO_SPACE = "No space left on device"
 _USUAL_MS = 2
 """The duration of a probe or an fsync on a normal disk."""
 
@@ -62,6 +63,8 @@ def _probe_result(cluster: ScenarioCluster, node: int) -> LsmEvt:
     hung_ms = cluster.membership.hung_since_ms.get(node)
     if hung_ms is not None:
         return LsmEvt(disk_probe_pending=LsmEvt.DiskProbePending(ms=cluster.context.scheduler.now_ms - hung_ms))
+    if node in cluster.membership.full_disk_nodes:
+        return LsmEvt(disk_probe_failed=LsmEvt.DiskProbeFailed(error=_NO_SPACE, full=True))
     return _success(free_gib=40 + node % 10 * 5, slowness=cluster.disks[node].slowness)
 
 
@@ -147,7 +150,7 @@ SCENARIOS: Mapping[str, Scenario] = {
     ),
     "full-disk": _disk_fault(
         f"the disk of one node fills up, and stays full for {_FAULT_TEXT}",
-        [*map(_success, range(10, 0, -1)), *_failures("No space left on device", is_full=True)],
+        [*map(_success, range(10, 0, -1)), *_failures(_NO_SPACE, is_full=True)],
         ("disk-nearly-full", "disk-full", "shard-at-risk"),
     ),
     "low-space": _disk_fault(

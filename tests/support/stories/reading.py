@@ -1,0 +1,68 @@
+"""Reads from the text of a message which faults it names, as the person on call would."""
+
+import re
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import NamedTuple
+
+from tests.support.stories.outcome import Told
+
+ABOUT_LOSS = re.compile(r"Writes may be lost")
+_ABOUT_OUTAGE = re.compile(r"takes? no writes|stopped taking writes|fail or hang|may fail|keep stopping")
+_CLAUSE_END = re.compile(r"[.;] ")
+_NODES = re.compile(r"\bnodes?[ -](\d+\b(?:(?:, | and )\d+\b)*|\d+)", re.IGNORECASE)
+"""Matches "nodes 1, 2 and 3", and a name such as "node-2b"."""
+_ALL_NODES = re.compile(r"no node sen[dt]s? data", re.IGNORECASE)
+
+
+class Topic(StrEnum):
+    ABSENCE = "absence"
+    HANGING_DISK = "hanging disk"
+    FULL_DISK = "full disk"
+    LOST_WRITE = "lost write"
+    FAILED_FLUSH = "failed flush"
+    OUTAGE = "outage"
+
+
+class Subject(NamedTuple):
+    """:ivar node: ``None`` for an outage, since a message only counts its shards."""
+
+    topic: Topic
+    node: int | None = None
+
+    def __str__(self) -> str:
+        return f"the {self.topic}" if self.node is None else f"the {self.topic} of node {self.node}"
+
+
+OUTAGE = Subject(Topic.OUTAGE)
+_WORDS_BY_TOPIC = {
+    Topic.ABSENCE: r"died|not answer|disconnected|sen[dt]s? no data|restart|\bstart|is gone|(its|the|their) number",
+    Topic.HANGING_DISK: r"disks? of .* h[au]ng|fsyncs ha(ve|d) stopped",
+    Topic.FULL_DISK: r"disks? of .* full",
+    Topic.LOST_WRITE: r"never ended",
+    Topic.FAILED_FLUSH: r"flush(es)? of .* did not finish",
+}
+"""A clause with these words is about this topic, for each node in it. A partition names no node as down."""
+
+
+def names(told: Told, subject: Subject) -> bool:
+    """Return whether a message says that this is, or was, the matter. Its advice and its JSON do not count."""
+    if subject == OUTAGE:
+        return any(map(_ABOUT_OUTAGE.search, told.statements))
+    return any(_clause_names(clause, subject) for clause in _clauses(told))
+
+
+def nodes_in(text: str) -> set[int]:
+    return {int(number) for listed in _NODES.findall(text) for number in re.findall(r"\d+", listed)}
+
+
+def _clauses(told: Told) -> Iterator[str]:
+    for line in told.statements:
+        yield from _CLAUSE_END.split(line)
+
+
+def _clause_names(clause: str, subject: Subject) -> bool:
+    if subject.topic is Topic.ABSENCE and _ALL_NODES.search(clause):
+        return True
+    is_about_topic = re.search(_WORDS_BY_TOPIC[subject.topic], clause, re.IGNORECASE) is not None
+    return is_about_topic and subject.node in nodes_in(clause)
