@@ -19,9 +19,9 @@ PACKAGES = {
     "git": "git",
     "haproxy": "haproxy",
     "jq": "jq",
+    "localedef": "libc-bin",
     "mount": "mount",
     "nginx": "nginx-light",
-    "node": "nodejs",
     "openssl": "openssl",
     "promtool": "prometheus",
     "redis-cli": "redis-tools",
@@ -33,6 +33,8 @@ PACKAGES = {
     "unshare": "util-linux",
 }
 """The Debian package of each program. ``.ci/run`` installs the packages of the programs that are missing."""
+_NOT_FROM_DEBIAN = {"node": "install Node.js 26 or newer"}
+"""How to get each program of which Debian's version is too old."""
 _OTHER_NAMES = {"chromium": ("chromium-browser", "google-chrome"), "firefox-esr": ("firefox",)}
 
 
@@ -43,14 +45,15 @@ class MissingProgramError(SkipTest):
 
 
 def program(name: str) -> str:
-    """Return the path of a program of ``PACKAGES``.
+    """Return the path of a program of ``PACKAGES`` or ``_NOT_FROM_DEBIAN``.
 
     :raises MissingProgramError: it is not on the ``PATH``.
     """
     path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin"  # Debian's nginx and HAProxy are there.
     found = next(filter(None, (shutil.which(each, path=path) for each in (name, *_OTHER_NAMES.get(name, ())))), None)
     if found is None:
-        raise MissingProgramError(f"{MissingProgramError.PREFIX}{name} (apt-get install {PACKAGES[name]})")
+        remedy = _NOT_FROM_DEBIAN.get(name) or f"apt-get install {PACKAGES[name]}"
+        raise MissingProgramError(f"{MissingProgramError.PREFIX}{name} ({remedy})")
     return found
 
 

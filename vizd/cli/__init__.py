@@ -1,7 +1,7 @@
 """``vizctl``, the command-line client of the daemon.
 
-``main`` is its entry point, ``commands`` has the commands, and ``top`` the screen of ``vizctl top``. The other modules
-are what the commands share:
+``start`` is its entry point, ``main`` joins the ``commands``, and ``top`` has the screen of ``vizctl top``. The other
+modules are what the commands share:
 
 - parsing the options: ``options``, ``grpc_options``, ``filters`` and ``times``
 - further requests to the daemon: ``lookup``, ``last_events`` and ``nodes_over_http``

@@ -1,4 +1,4 @@
-"""The entry point of ``vizctl``. It joins the commands of ``vizd.cli.commands``, and reports errors in their usage."""
+"""The program ``vizctl``. It joins the commands of ``vizd.cli.commands``, and reports errors in their usage."""
 
 import sys
 from io import TextIOWrapper
