@@ -28,7 +28,7 @@ ALLOWED_PACKAGES = {
     "messages": (),
     "events": ("wire",),
     "eventlog": ("events",),
-    "eventlog/disk": ("events", "eventlog", "util.reactor_interfaces"),
+    "eventlog/disk": ("events", "eventlog", "util.paths", "util.reactor_interfaces"),
     "eventlog/redis": ("events", "eventlog", "util"),
     "state": ("events", "eventlog.marks", "eventlog.disguised_marks", "eventlog.requests", "eventlog.window",
               "eventlog.zstd"),
@@ -51,7 +51,7 @@ ALLOWED_PACKAGES = {
     "ingest": ("access", "actions", "events", "wire", "eventlog.marks", "eventlog.window", "eventlog.window_builder",
                "util"),
     "diagnosis/archive": ("diagnosis.availability", "eventlog", "diagnosis.incidents", "util.hang_detector",
-                          "util.set_aside", "util.time_units"),
+                          "util.paths", "util.set_aside", "util.time_units"),
     "web": ("access", "diagnosis.archive", "stream", "diagnosis.incidents", "diagnosis.findings", "diagnosis.verdicts",
             "state", "eventlog", "events", "incident_file.chunks", "incident_file.stored", "incident_file.writer",
             "messages", "schema", "diagnosis.availability", "diagnosis.engines", "folds", "util.debug_lines",
@@ -67,7 +67,7 @@ ALLOWED_PACKAGES = {
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
     "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.private_file", "util.set_aside", "util.suspend"),
-    "incident_file": ("client", "events", "wire", "eventlog", "state", "folds"),
+    "incident_file": ("util.paths", "client", "events", "wire", "eventlog", "state", "folds"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
             "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
@@ -337,6 +337,12 @@ class FreshInterpreter(TestCase):
     def test_vizctl_does_not_load_grpc_before_it_publishes(self) -> None:
         loaded = self.loaded_with(["vizd.cli.main"])
         self.assertEqual([name for name in loaded if is_within(name, "grpc")], [])
+
+    def test_only_vizctl_has_lazy_imports(self) -> None:
+        """The daemon may lose the right to read its code when it drops its privileges, and is upgraded in place."""
+        lazy = re.compile(r"^lazy (import|from) |__lazy_modules__|set_lazy_imports", re.MULTILINE)
+        with_lazy_imports = [name_of(path) for path in ROOT.rglob("*.py") if lazy.search(path.read_text())]
+        self.assertEqual(with_lazy_imports, ["vizd.cli.start"])
 
     def test_the_plugin_does_not_load_vizd(self) -> None:
         spec = importlib.util.find_spec("twisted.plugins.vizd_plugin")

@@ -11,6 +11,7 @@ import sys
 import sysconfig
 import tempfile
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest import SkipTest
@@ -22,21 +23,28 @@ from tests.support.paths import ROOT
 from tests.support.processes.daemon import RUN_TWISTD, TIMEOUT_S, Daemon, environment
 from tests.support.tokens import token_named
 from tests.support.web.webhook import Webhook
+from vizd.config.options import Config
+from vizd.daemon.installation import has_run_before
 from vizd.diagnosis.archive.directory import Directory
+from vizd.eventlog.disk.repair import Replacement
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.interfaces import UnusableDirectory
+from vizd.incident_file.atomic_file import check_target
 
 NOBODY = 65_534
 TOKEN = token_named("viewer")
 
 
 def python_for_all() -> str:
-    """Return an interpreter of this version that every user may run."""
-    for path in (sys.executable, f"/usr/bin/python3.{sys.version_info.minor}"):
-        real = Path(path).resolve()
-        if real.exists() and all(each.stat().st_mode & 0o005 == 0o005 for each in (real, *real.parents)):
-            return str(real)
-    raise SkipTest("other users may not run this Python")
+    """Return the path of this interpreter, if every user may run it."""
+    real = Path(sys.executable).resolve()
+    if any(each.stat().st_mode & 0o005 != 0o005 for each in (real, *real.parents)):
+        raise SkipTest("other users may not run this Python")
+    return str(real)
+
+
+def config_with(directory: Path) -> Config:
+    return replace(Config.read({}, {}), default_data_dir=directory)
 
 
 @contextlib.contextmanager
@@ -129,6 +137,29 @@ class PrivilegesTests(SynchronousTestCase):
             self.assertEqual([directory.acquire(), directory.acquire()], [True, True])
         [line] = logs.output
         self.assertIn("data/.lock can't be opened", line)
+
+    def test_what_the_user_may_not_see_is_never_taken_for_missing(self) -> None:
+        hidden = self.place / "secrets"
+        # Its names can be read, but not its files. The directory of the third can't even be entered.
+        for mode, directory in ((0o700, hidden), (0o744, hidden), (0o700, hidden / "data")):
+            hidden.chmod(mode)
+            with as_nobody():
+                self.assertTrue(has_run_before(config_with(directory)))
+                self.assertRaises(PermissionError, check_target, hidden / "tokens", may_replace=False)
+                self.assertRaises(PermissionError, lambda: Replacement(hidden / "log.sqlite3").is_complete)
+
+    def test_a_new_volume_is_a_new_installation(self) -> None:
+        (self.place / "data" / "lost+found").mkdir(mode=0o700)
+        with as_nobody():
+            self.assertFalse(has_run_before(config_with(self.place / "data")))
+
+    def test_a_mark_of_damage_that_cannot_be_checked_stops_the_start(self) -> None:
+        directory = self.place / "data"
+        with as_nobody():
+            Store(directory).close()
+            (directory / "log.sqlite3.suspect").symlink_to(self.place / "secrets" / "tokens")
+            error = self.assertRaises(UnusableDirectory, Store, directory)
+        self.assertIn("log.sqlite3.suspect can't be used", str(error))
 
     def stats(self, daemon: Daemon) -> Any:
         trust = ssl.create_default_context(cafile=str(self.authority.path))

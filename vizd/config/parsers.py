@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from vizd.util.paths import status_of
 from vizd.util.text_file import decode_text, describe_read_error, read_limited
 
 if TYPE_CHECKING:
@@ -183,13 +184,10 @@ def directory(name: str) -> Path:
         raise ValueError("use a directory")
     path = _expand_home(name)
     try:
-        # Since Python 3.14, ``Path.exists`` hides all errors.
-        is_other_file = not stat.S_ISDIR(path.stat().st_mode)
-    except FileNotFoundError, NotADirectoryError:
-        is_other_file = False
+        status = status_of(path)
     except OSError as error:
         raise ValueError(f"it can't be accessed ({describe_read_error(error)}); use another directory") from None
-    if is_other_file:
+    if status is not None and not stat.S_ISDIR(status.st_mode):
         raise ValueError("use a directory")
     return path.absolute()
 

@@ -9,6 +9,8 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
+from vizd.util.paths import exists, is_regular_file
+
 __all__ = ["check_target", "new_file"]
 
 
@@ -71,9 +73,9 @@ def _copy_permissions(path: Path, descriptor: int) -> None:
 
 def check_target(path: Path, may_replace: bool) -> None:
     """Raise the error of ``new_file`` if it would refuse this path because of what is there."""
-    if not path.exists():
+    if not exists(path):
         return
-    if not path.is_file():
+    if not is_regular_file(path):
         raise OSError(f"{str(path)!r} is not a regular file: use another name")
     if not may_replace:
         raise FileExistsError(f"{str(path)!r} exists: use another name, or --force")

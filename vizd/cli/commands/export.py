@@ -198,11 +198,7 @@ def _is_stream(name: str) -> bool:
 
     These are written directly. Any other file is written under a temporary name, and then renamed.
     """
-    try:
-        return is_standard_output(name) or Path(name).is_fifo()
-    except OSError:
-        # The name is too long, or the user may not read its directory. Opening the file reports this.
-        return False
+    return is_standard_output(name) or Path(name).is_fifo()
 
 
 @contextmanager

@@ -4,6 +4,8 @@ import fcntl
 import os
 from pathlib import Path
 
+from vizd.util.paths import status_of
+
 __all__ = ["Lock"]
 
 
@@ -37,9 +39,10 @@ class Lock:
 
     def _is_held(self) -> bool:
         """Return whether the locked file is still at the path. An operator may have emptied the directory."""
-        if self._descriptor is None or not self._path.exists():
+        if self._descriptor is None:
             return False
-        return os.path.samestat(os.fstat(self._descriptor), self._path.stat())
+        at_path = status_of(self._path)
+        return at_path is not None and os.path.samestat(os.fstat(self._descriptor), at_path)
 
     def release(self) -> None:
         """Give up the lock, if this object has it."""

@@ -13,6 +13,7 @@ import sqlite3
 from pathlib import Path
 
 from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_environment_error
+from vizd.util.paths import exists
 
 __all__ = ["Replacement", "copy_readable_rows"]
 
@@ -40,7 +41,7 @@ class Replacement:
     @property
     def is_complete(self) -> bool:
         """Whether the new database only has to be renamed."""
-        return self._complete_path.exists()
+        return exists(self._complete_path)
 
     def remove_partial(self) -> None:
         """Delete the files at ``partial_path``, if there are any."""
@@ -61,7 +62,7 @@ class Replacement:
         # The main file is renamed last. If the process is killed before, the next one chooses the same path.
         for suffix in _SUFFIXES:
             file = Path(f"{self._path}{suffix}")
-            if file.exists():
+            if exists(file):
                 file.rename(f"{damaged_path}{suffix}")
         suspect.unlink(missing_ok=True)
         self._complete_path.rename(self._path)
@@ -70,7 +71,7 @@ class Replacement:
 
     def _unused_damaged_path(self) -> Path:
         paths = (Path(f"{self._path}.damaged-{number}") for number in itertools.count(1))
-        return next(path for path in paths if not path.exists())
+        return next(path for path in paths if not exists(path))
 
     def _sync(self) -> None:
         """Make the new names durable."""

@@ -23,6 +23,7 @@ from vizd.eventlog.disk.lock import access_problem, lock_directory
 from vizd.eventlog.disk.repair import Replacement, copy_readable_rows
 from vizd.eventlog.interfaces import EPOCH_BYTES, UnusableDirectory
 from vizd.eventlog.window import Position
+from vizd.util.paths import exists
 
 __all__ = ["SCHEMA", "DamagedDatabase", "Store"]
 
@@ -171,7 +172,8 @@ class Store:
             if self._replacement.is_complete:
                 # An earlier process was killed during a repair.
                 self._replacement.put_in_place(self._suspect_path)
-        if self._suspect_path.exists():
+            is_suspect = exists(self._suspect_path)
+        if is_suspect:
             self._replace_damaged("found while it was in use")
             return
         try:
