@@ -47,11 +47,11 @@ _MAX_REASON_LENGTH = 300
 _UNKNOWN_ISSUER_CODES = range(18, 22)
 """The certificate is self-signed, or its authority is not trusted."""
 _STRICT_CODES = range(79, 94)
-"""The certificate does not conform to RFC 5280. Python 3.13 and newer check this, earlier versions do not."""
+"""The certificate does not conform to RFC 5280."""
 
 _UNKNOWN_ISSUER_ADVICE = "pass the PEM file of the authority that signed it as ca"
 _STRICT_ADVICE = (
-    "Python 3.13 and newer require extensions that this certificate or its authority does not have. Create both again: "
+    "Python requires extensions that this certificate or its authority does not have. Create both again: "
     "the authority with basicConstraints=critical,CA:TRUE, keyUsage=critical,keyCertSign,cRLSign and "
     "subjectKeyIdentifier=hash, and the certificate with authorityKeyIdentifier=keyid "
     "(docs/howto/securing.md has the commands)"
@@ -194,7 +194,7 @@ def _parse_refusal(body: bytes) -> tuple[str | None, str | None]:
     try:
         refusal = json.loads(body)["error"]
         return str(refusal["code"]), str(refusal["message"])
-    except ValueError, KeyError, TypeError:
+    except ValueError, KeyError, TypeError, RecursionError:
         return None, None
 
 

@@ -278,7 +278,7 @@ def decode_map(url: str, text: bytes) -> dict[str, Any]:
     """
     try:
         decoded = _decode_json(text)
-    except msgspec.DecodeError as error:
+    except (ValueError, RecursionError) as error:
         raise DaemonError(f"{url}: the answer is not JSON ({error}); is this norikv-vizd?") from None
     if not isinstance(decoded, dict):
         raise DaemonError(f"{url}: the answer is not a JSON object; is this norikv-vizd?")

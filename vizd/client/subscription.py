@@ -131,10 +131,10 @@ class SubscriptionState:
 
         :raises ValueError: the frame is not a valid message.
         """
-        if isinstance(frame, str):
-            message = message_from_json(frame)
-        else:
-            message = message_from_messagepack(frame)
+        try:
+            message = message_from_json(frame) if isinstance(frame, str) else message_from_messagepack(frame)
+        except RecursionError:
+            raise ValueError("it is nested too deeply") from None
         position = getattr(message, "position", None)
         if position is not None:
             self.position = position

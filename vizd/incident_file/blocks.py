@@ -147,7 +147,7 @@ class _UnpackedBlock:
         """
         try:
             draft = self._draft(index)
-        except (LookupError, TypeError, RecursionError) as error:
+        except (LookupError, TypeError) as error:
             raise ValueError(f"a window cannot be read: {error!r}") from None
         if self._skipped:
             draft = replace(draft, skipped=draft.skipped + self._skipped[index])

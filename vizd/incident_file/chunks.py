@@ -18,7 +18,7 @@ from typing import Any, BinaryIO, Protocol
 import msgspec
 import zstandard
 
-from vizd.incident_file.decoded_size import MAX_VALUES, check_value_count
+from vizd.incident_file.decoded_size import MAX_VALUES, check_depth, check_value_count
 
 __all__ = [
     "FORMAT",
@@ -164,6 +164,7 @@ class PackedChunk:
         body = self.unpacked_body()
         max_values = _MAX_COVERAGE_VALUES if self.head.kind == "coverage" else MAX_VALUES
         check_value_count(body, max_values)
+        check_depth(body)
         try:
             return msgspec.msgpack.decode(body, type=list[item_type])  # type: ignore[valid-type]
         except _DECODE_ERRORS as error:

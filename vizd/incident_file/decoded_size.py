@@ -6,7 +6,7 @@ and its values are counted before they are decoded.
 
 import msgpack
 
-__all__ = ["MAX_VALUES", "check_value_count", "decoded_bytes"]
+__all__ = ["MAX_VALUES", "check_depth", "check_value_count", "decoded_bytes"]
 
 MAX_VALUES = 1_000_000
 """At most so many values are decoded at once. A chunk with the largest window has under half as many."""
@@ -28,6 +28,24 @@ def check_value_count(data: bytes, max_values: int = MAX_VALUES) -> None:
     # Each value has at least one byte, so the usual chunk needs no counting.
     if len(data) > max_values:
         decoded_bytes(data, max_values)
+
+
+def check_depth(data: bytes) -> None:
+    """Check that ``data`` has at most the 1,024 levels of nesting that ``msgpack`` reads. A daemon writes about ten.
+
+    ``msgspec`` reads as many levels as fit on the stack, so a later reader of the same value could fail.
+
+    :raises ValueError: it has more.
+    """
+    unpacker = msgpack.Unpacker(max_buffer_size=len(data))
+    unpacker.feed(data)
+    try:
+        unpacker.skip()
+    except msgpack.StackError:
+        raise ValueError("the chunk is nested too deeply") from None
+    except ValueError, msgpack.UnpackException:
+        # The decoder reports the error.
+        return
 
 
 def decoded_bytes(data: bytes, max_values: int = MAX_VALUES) -> int:

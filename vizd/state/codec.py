@@ -104,7 +104,7 @@ class KeyframeCodec[T]:
             raise ValueError(f"{where}: it is damaged, the checksum does not match")
         try:
             stored_index, content = self._decode(body)
-        except msgspec.DecodeError as why:
+        except (msgspec.DecodeError, RecursionError) as why:
             raise ValueError(f"{where}: {why}") from None
         if stored_index != index:
             raise ValueError(f"{where}: it has the index {stored_index}")

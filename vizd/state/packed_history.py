@@ -30,7 +30,10 @@ def unpack[T](data: bytes, value_type: type[T], max_bytes: int) -> T:
     """
     if decompressed_size(data) > max_bytes:
         raise ValueError(f"a chunk of the history has more than {max_bytes:,} bytes")
-    return msgspec.msgpack.decode(decompress(data), type=value_type)
+    try:
+        return msgspec.msgpack.decode(decompress(data), type=value_type)
+    except RecursionError:
+        raise ValueError("a chunk of the history is nested too deeply") from None
 
 
 class Chunk(msgspec.Struct, frozen=True, array_like=True):

@@ -117,7 +117,7 @@ class CopiedDict[K: Hashable, V](dict[K, V]):
         """
         try:
             return [self._decode(entry) for entry in entries]
-        except msgspec.DecodeError as why:
+        except (msgspec.DecodeError, RecursionError) as why:
             raise ValueError(f"keyframe: {why}") from None
 
 

@@ -254,5 +254,5 @@ def _read_json[T](path: Path, content_type: type[T]) -> T:
     try:
         with gzip.open(path) as file:
             return msgspec.json.decode(file.read(_MAX_JSON_BYTES), type=content_type)
-    except (gzip.BadGzipFile, EOFError, zlib.error, msgspec.DecodeError) as error:
+    except (gzip.BadGzipFile, EOFError, zlib.error, msgspec.DecodeError, RecursionError) as error:
         raise ValueError(str(error)) from None

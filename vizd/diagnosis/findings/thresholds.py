@@ -9,6 +9,7 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 # The rules are imported only to parse a file, so that ``twistd vizd --check`` is fast without one.
@@ -93,9 +94,7 @@ def _decode_object(text: str) -> dict[str, Any]:
 
 def _syntax_advice(text: str, error_index: int) -> str:
     """Return what to do about the syntax error at an index of a text."""
-    # Python 3.13 reports a trailing comma at its own index, and earlier versions at the bracket after it.
-    previous_index = max(0, len(text[:error_index].rstrip()) - 1)
-    has_trailing_comma = any(_TRAILING_COMMA.match(text, index) for index in (error_index, previous_index))
+    has_trailing_comma = _TRAILING_COMMA.match(text, error_index)
     ends_with_comma = text[error_index:].strip() == ","
     if has_trailing_comma or ends_with_comma or _COMMENT.match(text, error_index):
         return "JSON allows neither comments nor trailing commas, so remove them"
@@ -139,4 +138,6 @@ def _object_with_unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 def _json_text(value: Any) -> str:
     """Return a value as JSON, shortened for an error message."""
-    return json.dumps(value)[:_MAX_QUOTED_CHARACTERS]
+    # Piece by piece, because all of a deeply nested value would exceed the stack.
+    pieces = json.JSONEncoder().iterencode(value)
+    return "".join(islice(pieces, _MAX_QUOTED_CHARACTERS))[:_MAX_QUOTED_CHARACTERS]

@@ -101,7 +101,7 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
         else:
             old = msgspec.json.decode(stored, type=OldState)
             state = State(notices=old.converted_notices(receivers, cluster_name, now_s), ended=old.ended)
-    except msgspec.DecodeError as error:
+    except (msgspec.DecodeError, RecursionError) as error:
         raise ValueError(str(error)) from None
     for notice in state.notices.values():
         _separate_advice(notice)
@@ -176,7 +176,7 @@ def is_joinable(stored: bytes) -> bool:
     """Return whether ``join_states`` can read a stored state."""
     try:
         msgspec.json.decode(stored, type=State)
-    except msgspec.DecodeError, UnicodeDecodeError:
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return False
     return True
 
