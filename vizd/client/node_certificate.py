@@ -6,6 +6,7 @@ A file can be a pipe, as in ``--tls-key <(secrets get ...)``, which has its cont
 import os
 import ssl
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -94,17 +95,18 @@ def _openssl_accepts(cert: _File, key: _File) -> bool:
 
 @contextmanager
 def _path_for_openssl(file: _File) -> Iterator[Path]:
-    """Yield a path with the content of a file. The module ``ssl`` loads a chain and a key only from paths.
-
-    :raises OSError: the file is a pipe, and this system has no files in memory.
-    """
+    """Yield a path with the content of a file. The module ``ssl`` loads a chain and a key only from paths."""
     if file.path.is_file():
         yield file.path
         return
     # A temporary file would write a key to the disk, which the user of a pipe wants to avoid.
-    if not hasattr(os, "memfd_create"):
-        raise OSError("only Linux has files in memory")
-    with os.fdopen(os.memfd_create("pem"), "wb") as copy:
-        copy.write(file.text.encode())
-        copy.flush()
-        yield Path(f"/proc/self/fd/{copy.fileno()}")
+    reading, writing = os.pipe()
+    # The content may not fit into the pipe, so a thread writes it. Closing the other end first ends that thread.
+    with ThreadPoolExecutor(1) as writer, os.fdopen(reading, "rb"):
+        writer.submit(_write_and_close, writing, file.text.encode())
+        yield Path(f"/dev/fd/{reading}")
+
+
+def _write_and_close(descriptor: int, content: bytes) -> None:
+    with os.fdopen(descriptor, "wb") as pipe:
+        pipe.write(content)
