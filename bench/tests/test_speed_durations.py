@@ -1,7 +1,9 @@
 """Tests of ``bench.speed.durations``."""
 
+import os
 import re
 from pathlib import Path
+from unittest import mock
 
 from twisted.python.reflect import namedAny
 from twisted.trial.unittest import SynchronousTestCase
@@ -24,7 +26,8 @@ class DurationTests(SynchronousTestCase):
     def test_the_longest_duration_counts_and_a_missing_one_breaks_its_limit(self) -> None:
         file = Path(self.mktemp()).absolute().with_name("test_steps.py")
         file.write_text(_TESTS)
-        limits = {name: Limit(name, 1.0, str(file)) for name in ("short", "long", "missing")}
+        self.enterContext(mock.patch.dict(os.environ, PYTHONPATH=str(file.parent)))
+        limits = {name: Limit(name, 1.0, file.stem) for name in ("short", "long", "missing")}
         self.assertEqual(
             list(check_durations(limits)),
             [

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from itertools import count
 from queue import SimpleQueue
+from random import Random
 from types import FrameType
 from typing import Any
 
@@ -18,6 +19,7 @@ from tests.support.events.protobuf import alive, reading
 from tests.support.grpc.scripted_peer import PATIENCE_S, QUICK, PeerTestCase
 from vizd.client import life_cycle
 from vizd.client.buffer import SendBuffer
+from vizd.client.fork_lock import holds_fork_lock
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
 
@@ -268,16 +270,31 @@ class SignalTests(PeerTestCase):
             self.assertEqual((peer.stored[-1], self.lines.errors), (alive(1), []))
             self.assertEqual(publisher.stats.events.waiting, 0)
 
+    def test_emit_never_keeps_its_lock_if_the_handler_of_a_real_signal_raises(self) -> None:
+        publisher = self.create(self.converse().target, max_buffered_events=100)
+        event = reading(1)
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, signal.default_int_handler))
+        choose = Random(1)
+        for _ in range(3_000):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, choose.uniform(0.000_01, 0.000_05))
+                while True:
+                    publisher.emit(event)
+            except KeyboardInterrupt:
+                self.assertFalse(holds_fork_lock())
+
 
 def emit_with_interrupt(publisher: Publisher, call_number: int) -> bool:
     """Emit an event, and raise as Ctrl-C does at one of its calls. Return whether it has so many calls."""
     event = reading(call_number)
     call_numbers = count()
 
-    def interrupt(frame: FrameType, kind: str, _argument: object) -> None:
-        # Python runs a handler when a function begins, and when one in C has returned.
+    def interrupt(frame: FrameType, kind: str, function: object) -> None:
+        # Python runs a handler when a function begins, and when one in C has returned. After the ``__enter__`` of a
+        # ``with``, it does so only within the block, but the profiler runs before it.
+        runs_handler = kind == "call" or (kind == "c_return" and function.__name__ != "__enter__")
         is_in_emit = frame.f_code is not emit_with_interrupt.__code__
-        if is_in_emit and kind in ("call", "c_return") and next(call_numbers) == call_number:
+        if is_in_emit and runs_handler and next(call_numbers) == call_number:
             raise KeyboardInterrupt
 
     with contextlib.suppress(KeyboardInterrupt):

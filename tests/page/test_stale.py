@@ -1,5 +1,6 @@
 """The page and the wall during a silence, and while the daemon stores nothing."""
 
+import signal
 from pathlib import Path
 
 from selenium.webdriver import Keys
@@ -35,9 +36,12 @@ class StaleDaemonTests(PageTestCase):
         page.wait_for("the form is closed", lambda: not page.find("#action[open]"))
         page.shown(".panel-heading .silence").click()
         page.press("typed")
-        # The request is on its way to Redis when the daemon gives up.
-        self.redis.ask("CLIENT", "PAUSE", "60000", "WRITE")
+        # The request has to be on its way to Redis when the daemon gives up. A daemon that has waited for Redis for a
+        # second refuses it at once. So the daemon is stopped until both have happened.
+        self.daemon.process.send_signal(signal.SIGSTOP)
         page.press(Keys.ENTER)
+        self.redis.ask("CLIENT", "PAUSE", "60000", "WRITE")
+        self.daemon.process.send_signal(signal.SIGCONT)
         unconfirmed = "Not confirmed: the daemon has not stored it in time. The action may still take effect."
         page.wait_for("it is not sure", lambda: page.text("#action[open] [role=alert]").startswith(unconfirmed))
         self.assertEqual(page.shown("#action [type=text]").get_property("value"), "typed")
