@@ -2,8 +2,7 @@
 //
 //     node follow.mjs http://localhost:9090
 //
-// It needs Node.js 22, or Node.js 20 with --experimental-websocket. A web page can import `follow` from this file,
-// as leaders.html does.
+// It needs Node.js 26. A web page can import `follow` from this file, as leaders.html does.
 
 const HISTORY_MS = 60_000;
 const RETRY_MS = 1_000;
@@ -118,7 +117,7 @@ function protocolsWith(token) {
 function runConnection(socket, receive, signal) {
   return new Promise((resolve) => {
     const send = (message) => socket.send(JSON.stringify(message));
-    // Node.js 20 fires no event at all if the peer closes during the handshake.
+    // A peer can accept the connection, and never answer.
     let timer = setTimeout(end, CONNECT_TIMEOUT_MS, "no answer");
 
     function end(reason) {
@@ -142,17 +141,14 @@ function runConnection(socket, receive, signal) {
       receive(JSON.parse(data), { send, end });
     };
     socket.onclose = ({ code }) => end(`closed with code ${code}`);
-    // In Node.js 22, no "close" follows this event.
     socket.onerror = () => end("the connection failed (if the daemon has refused it, its log output says why)");
     signal?.addEventListener("abort", end);
   });
 }
 
 // The command line. It runs neither in a browser, nor if another file imports this one.
-const [, script, daemonUrl = "http://localhost:9090"] = globalThis.process?.argv ?? [];
-const fileName = (path) => path?.split(/[\\/]/).at(-1);
-if (script && fileName(script) === fileName(import.meta.filename ?? import.meta.url)) {
-  if (!globalThis.WebSocket) throw new Error("no WebSocket: use Node.js 22, or add --experimental-websocket");
+if (import.meta.main) {
+  const [daemonUrl = "http://localhost:9090"] = process.argv.slice(2);
   process.stdout.on("error", (error) => {
     if (error.code !== "EPIPE") throw error;
     process.exit(); // The reader has ended, as `head` does.

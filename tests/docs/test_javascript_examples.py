@@ -142,13 +142,8 @@ class JavaScriptCase(SynchronousTestCase):
 
     def start_client(self, *arguments: str) -> None:
         """Start Node.js, with its output in the files "stdout" and "stderr"."""
-        websocket = "--experimental-websocket"
-        if self.run_node("--version").startswith("v18."):
-            # Debian 12 has this version, which has no WebSocket of its own.
-            (self.folder / "ws.cjs").write_text(f"globalThis.WebSocket = require({json.dumps(str(npm_package('ws')))})")
-            websocket = "--require=./ws.cjs"
         with (self.folder / "stdout").open("w") as stdout, (self.folder / "stderr").open("w") as stderr:
-            self.client = Child([program("node"), websocket, *arguments], cwd=self.folder, stdout=stdout, stderr=stderr)
+            self.client = Child([program("node"), *arguments], cwd=self.folder, stdout=stdout, stderr=stderr)
         self.addCleanup(self.client.wait)
         self.addCleanup(self.client.kill)
 

@@ -15,7 +15,7 @@ _SIGNS_CERTIFICATES = x509.KeyUsage(
     key_cert_sign=True, crl_sign=True, digital_signature=False, content_commitment=False, key_encipherment=False,
     data_encipherment=False, key_agreement=False, encipher_only=False, decipher_only=False,
 )  # fmt: skip
-"""Python 3.13 and newer versions refuse a CA without this extension and without key identifiers."""
+"""Python refuses a CA without this extension and without key identifiers."""
 
 
 def _name(text: str) -> x509.Name:
@@ -41,7 +41,7 @@ class Authority:
 
     def __init__(self, place: Path, name: str = "an authority", *, has_key_usage: bool = True) -> None:
         """
-        :param has_key_usage: ``False``: Python 3.13 and newer refuse the CA.
+        :param has_key_usage: ``False``: Python refuses the CA.
         """
         place.mkdir(parents=True, exist_ok=True)
         self._place = place

@@ -14,14 +14,13 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.page.chromium import open_page
 from tests.support.page.firefox import open_in_firefox
-from tests.support.paths import ROOT
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
-from tests.support.programs import installed_file, program
+from tests.support.programs import program
 from vizd.events.catalogue import KINDS
 
 FOLLOW = """
-function follow(Socket, url, toMs, done) {
-  const socket = new Socket(url), texts = [];
+function follow(url, toMs, done) {
+  const socket = new WebSocket(url), texts = [];
   let hasAsked = false;
   socket.onclose = () => done([socket.extensions, texts]);
   socket.onmessage = ({ data }) => {
@@ -73,9 +72,8 @@ def follow_in_tornado(_: Daemon, url: str, to_ms: int) -> tuple[str, list[str]]:
 
 
 def follow_in_node(_: Daemon, url: str, to_ms: int) -> tuple[str, list[str]]:
-    module = installed_file(ROOT / "tests/page/node_modules/ws/index.js", "ws", "npm ci --prefix tests/page")
-    call = f"follow(require(process.argv[1]), '{url}', {to_ms}, (result) => console.log(JSON.stringify(result)))"
-    return json.loads(subprocess.check_output([program("node"), "-e", FOLLOW + call, module], timeout=TIMEOUT_S))
+    call = f"follow('{url}', {to_ms}, (result) => console.log(JSON.stringify(result)))"
+    return json.loads(subprocess.check_output([program("node"), "-e", FOLLOW + call], timeout=TIMEOUT_S))
 
 
 def in_browser(open_tab: Callable[[str], Any]) -> Follow:
@@ -83,7 +81,7 @@ def in_browser(open_tab: Callable[[str], Any]) -> Follow:
         # The tab only needs the daemon's origin. The built-in page would draw the demo meanwhile.
         page = open_tab(f"http://127.0.0.1:{daemon.http_port}/static/manual/connecting-a-node.html")
         try:
-            page.run(FOLLOW + "follow(WebSocket, ...arguments, (result) => { window.followed = result; })", url, to_ms)
+            page.run(FOLLOW + "follow(...arguments, (result) => { window.followed = result; })", url, to_ms)
             return page.wait_for("the history has ended", lambda: page.run("return window.followed"))
         finally:
             page.close()
@@ -94,7 +92,7 @@ def in_browser(open_tab: Callable[[str], Any]) -> Follow:
 CLIENTS = {
     "websockets": follow_in_python,
     "Tornado": follow_in_tornado,
-    "ws": follow_in_node,
+    "Node.js": follow_in_node,
     "Chromium": in_browser(open_page),
     "Firefox": in_browser(open_in_firefox),
 }

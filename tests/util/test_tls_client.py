@@ -6,7 +6,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
-from vizd.util.tls_client import read_machine_authorities
+from vizd.util.tls_client import read_default_authorities
 
 
 class MachineAuthorityTests(SynchronousTestCase):
@@ -17,5 +17,5 @@ class MachineAuthorityTests(SynchronousTestCase):
             authority.path.rename(authority.path.with_name("4042bcee.0"))
         directories = f"{place}/first:{place}/missing::{place}/second"
         self.patch(os, "environ", {"SSL_CERT_DIR": directories, "SSL_CERT_FILE": f"{place}/missing.pem"})
-        found = {certificate.to_cryptography() for certificate in read_machine_authorities()}
+        found = {certificate.to_cryptography() for certificate in read_default_authorities()}
         self.assertEqual(found, {authority.certificate for authority in authorities})

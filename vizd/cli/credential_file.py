@@ -18,7 +18,7 @@ def _read_once(path: Path) -> bytes:
     return path.read_bytes()
 
 
-class _Pipe(type(Path())):  # type: ignore[misc]  # Before Python 3.12, ``Path`` itself can't be subclassed.
+class _Pipe(Path):
     """A path whose content is kept after the first read, also for other options with the same path."""
 
     def read_bytes(self) -> bytes:

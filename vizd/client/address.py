@@ -20,7 +20,7 @@ class Address:
 
     :ivar url: such as ``http://127.0.0.1:9090``. It can have a path, but no user name, query or fragment.
     :ivar token: never part of ``repr`` or of an error message.
-    :ivar ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
+    :ivar ca: PEM file with the CA of the daemon's certificate; ``None``: Python's CAs, or ``SSL_CERT_FILE``.
     """
 
     url: str

@@ -49,7 +49,7 @@ class Api:
         """
         :param url: such as ``http://127.0.0.1:9090``.
         :param token: the token, or a function that returns it.
-        :param ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
+        :param ca: PEM file with the CA of the daemon's certificate; ``None``: Python's CAs, or ``SSL_CERT_FILE``.
         :param timeout_s: the maximum time to connect, and to wait for the next bytes of an answer, in seconds. A
             costly request waits longer, for as long as the daemon answers ``/health`` within this time.
         :param on_wait: is called after each such answer.

@@ -61,7 +61,7 @@ class Follower(ABC):
         :param url: such as ``http://127.0.0.1:9090``.
         :param subscription: what to receive; by default the state, and then all new events.
         :param token: the token, or a function that returns it.
-        :param ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
+        :param ca: PEM file with the CA of the daemon's certificate; ``None``: Python's CAs, or ``SSL_CERT_FILE``.
         :param wait: whether to retry if the first connection fails, as after a lost connection.
         :param timeout_s: the maximum time to connect, in seconds.
         :param backoff: the delays before reconnects; ``None``: from ``FIRST_BACKOFF_S`` to ``LONGEST_BACKOFF_S``.

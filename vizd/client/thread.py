@@ -112,7 +112,7 @@ class PublisherThread:
             self._thread = threading.Thread(target=self._run, name=self._name, daemon=True)
             self._started_pid = os.getpid()
             self._thread.start()
-        # The poller is a thread too, and Python 3.12 starts none once the program ends. The flush at exit needs it.
+        # The poller is a thread too, and Python starts none once the program ends. The flush at exit needs it.
         has_poller.wait(_MAX_START_S)
 
     def stop(self) -> None:

@@ -18,7 +18,7 @@ from vizd.access.tokens import TokenFile
 from vizd.config.options import Config
 from vizd.config.port_certificates import ClientAuthorities, ServedCertificate
 from vizd.ingest.tls import ServerTls
-from vizd.util.tls_client import read_machine_authorities
+from vizd.util.tls_client import read_default_authorities
 from vizd.web.tls import TlsConnectionCreator
 
 # Only a daemon with --notify-file loads Apprise.
@@ -170,7 +170,7 @@ def _read_redis_authorities(config: Config) -> list[X509] | None:
             return [X509.from_cryptography(certificate) for certificate in read_certificates(config.redis_ca)]
     if config.redis_url is not None and config.redis_url.is_tls:
         # Otherwise OpenSSL would read them for each connection, in the thread of the reactor.
-        return read_machine_authorities() or None
+        return read_default_authorities() or None
     return None
 
 

@@ -100,7 +100,7 @@ OPTIONS = (
     Option(
         "redis-ca",
         parsers.certificates_file,
-        help="PEM file with the CA certificates for a rediss:// URL [default: those that the machine trusts]",
+        help="PEM file with the CA certificates for a rediss:// URL [default: Python's, or $SSL_CERT_FILE]",
     ),
     Option("redis-cert", parsers.certificates_file, help="PEM file with the client certificate for a rediss:// URL"),
     Option("redis-key", parsers.key_file, help="PEM file with the private key of --redis-cert"),

@@ -63,7 +63,7 @@ async def open_shared_log(
     If Redis is not available, return an empty log. Its ``replaced`` fires as soon as Redis is available.
 
     :param monotonic: a monotonic clock, in seconds.
-    :param connector: makes the connections to Redis; ``None``: one that trusts the authorities of the machine.
+    :param connector: makes the connections to Redis; ``None``: one that trusts OpenSSL's default CAs.
     :param is_first: the process is starting, and has had no log before.
     :raises UnsuitableDatabase: the daemon must not use the database, and ``is_first`` is true.
     """

@@ -52,7 +52,7 @@ class Format(Enum):
     WINDOWS = auto()
 
 
-IF_SET = object()
+IF_SET = sentinel("IF_SET")
 """A note on a field that the daemon leaves out if it is empty, false or ``None``."""
 U32 = Annotated[int, Format.U32]
 Ms = Annotated[int, Format.MS]

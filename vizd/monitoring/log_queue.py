@@ -57,7 +57,6 @@ class LogQueue:
             if self._is_started:
                 return
             self._is_started = True
-        # Python 3.13.0 can't start a thread whose object was created before a fork (CPython's gh-134381).
         thread = threading.Thread(target=self._run, name="log output", daemon=True)
         try:
             # This waits for the new thread, in which a finalizer may log meanwhile. So the lock has to be free.

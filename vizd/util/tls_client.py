@@ -21,7 +21,7 @@ from twisted.internet.interfaces import IOpenSSLClientConnectionCreator
 from twisted.protocols.tls import TLSMemoryBIOProtocol
 from zope.interface import implementer
 
-__all__ = ["AddCertificate", "TlsClient", "read_machine_authorities"]
+__all__ = ["AddCertificate", "TlsClient", "read_default_authorities"]
 
 AddCertificate = Callable[[SSL.Context], None]
 """Gives a context the certificate of the client."""
@@ -41,7 +41,7 @@ class TlsClient:
     ) -> None:
         """
         :param host: the name or the IP address that the server's certificate must have.
-        :param authorities: the trusted certificates; ``None``: those that the machine trusts.
+        :param authorities: the trusted certificates; ``None``: OpenSSL's defaults.
         """
         self.host = host
         self._context = _verifying_context(authorities)
@@ -70,8 +70,8 @@ class TlsClient:
             raise ValueError(f"the certificate is not valid for {self.host!r}") from None
 
 
-def read_machine_authorities() -> list[X509]:
-    """Return the certificates that the machine trusts. As in OpenSSL, what can't be read is left out."""
+def read_default_authorities() -> list[X509]:
+    """Return the default CAs of Python's OpenSSL, or of its variables. As there, what can't be read is left out."""
     paths = ssl.get_default_verify_paths()
     files = [Path(paths.cafile)] if paths.cafile else []
     # Not ``paths.capath``, which is ``None`` if the variable has a list of directories.

@@ -55,7 +55,7 @@ class Adapter:
         "mark_delivered", "is_delivered", "socket_read_timeout", "resolve_format", "overflow_mode", "overflow_buffer",
         "overflow_amalgamate_title", "body_maxlen", "title_maxlen", "socket_connect_timeout", "throttle",
     )  # fmt: skip
-    priorities: Mapping[str, object] = {}
+    priorities: Mapping[str, object] = frozendict()
     """By the type of a message."""
 
     def check(self, plugin: Any) -> None:
@@ -190,7 +190,7 @@ class _Opsgenie(Pager):
     """Opsgenie's API. The plugin can change only the alerts that the same object has opened, so not after a restart."""
 
     takes_notes = True
-    priorities = {"failure": 1, "warning": 3, "info": 5, "success": 5}  # noqa: RUF012
+    priorities = frozendict(failure=1, warning=3, info=5, success=5)
 
     def __init__(self, urls_name: str, *, changes_priority: bool) -> None:
         """
@@ -293,7 +293,7 @@ class _Email(Adapter):
 class _Ntfy(Adapter):
     attributes = (*Adapter.attributes, "topics", "mode", "priority")
     # Only these two make a phone vibrate for long and show a pop-up.
-    priorities = {"failure": "max", "warning": "high"}  # noqa: RUF012
+    priorities = frozendict(failure="max", warning="high")
 
     def mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
         if not plugin.topics:

@@ -75,10 +75,8 @@ class FreeSpace:
         """Release some unused pages of the database if the space is low. Call this within a transaction."""
         if not self.is_low:
             return
-        [unused_pages] = connection.execute("PRAGMA freelist_count").fetchone()
-        # SQLite releases one page for each step of the statement, and Python 3.11 runs only its first step.
-        for _ in range(min(unused_pages, MAX_RELEASED_PAGES)):
-            connection.execute("PRAGMA incremental_vacuum(1)").fetchall()
+        # SQLite releases one page for each row that is fetched.
+        connection.execute(f"PRAGMA incremental_vacuum({MAX_RELEASED_PAGES})").fetchall()
 
     def make_error(self) -> NoFreeSpace:
         """Return the error to raise if trimming can't free the missing space."""

@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from types import MappingProxyType
 
 from twisted.internet.defer import Deferred
 from twisted.logger import Logger
@@ -74,7 +73,7 @@ class DiskLog(TrimmingDiskLog):
         max_bytes: int,
         reactor: IThreadedReactor,
         parts: Callable[[], Iterable[tuple[str, bytes]]],
-        part_retention_ms: Mapping[str, int | None] = MappingProxyType({}),
+        part_retention_ms: Mapping[str, int | None] = frozendict(),
         monotonic: Callable[[], float] = time.monotonic,
         min_free_bytes: int = MIN_FREE_BYTES,
     ) -> None:

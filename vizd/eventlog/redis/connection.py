@@ -228,7 +228,7 @@ async def open_connection(
     """Return a connection, after the TLS handshake if ``address`` requires one.
 
     :param endpoint: leads to one IP address of the host.
-    :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
+    :param ca: trusted certificates for TLS; ``None``: OpenSSL's defaults.
     :raises ConnectError: the server can't be reached.
     :raises RedisError: TLS failed.
     """

@@ -67,7 +67,7 @@ class Connector:
         is_new_installation: bool = False,
     ) -> None:
         """
-        :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
+        :param ca: trusted certificates for TLS; ``None``: OpenSSL's defaults.
         :param cluster_name: the name of the NoriKV cluster; ``None``: it has none.
         :param is_new_installation: nothing on this machine shows that a daemon has run before.
         """
