@@ -99,6 +99,13 @@ class NodeTests(SynchronousTestCase):
             self.assertEqual(deadlines(story_of(fault)), [], "only Swim tells it from a restart")
         self.assertEqual(deadlines(story_of(replace(CRASH, kind=Kind.TWIN, has_other_name=True))), [100])
 
+    def test_a_disk_may_ring_again_only_after_a_long_absence_of_its_node(self) -> None:
+        disk = Fault(Kind.FULL_DISK, 45, {2: 200})
+        title = "The disk of node 2 is full."
+        for back_s, expected in (150, set()), (100, {NEEDLESS}):
+            story = story_of(disk, Fault(Kind.LEAVE, 80, {2: back_s}))
+            self.assertEqual(broken(story, ring(50, title), ring(back_s + 5, title)), expected)
+
     def test_a_disk_has_to_be_named_with_its_fault(self) -> None:
         for kind, title in (
             (Kind.HANGING_DISK, "The disk of node 2 hangs."),
@@ -149,6 +156,10 @@ class LossTests(SynchronousTestCase):
 
     def test_a_loss_of_another_node_does_not_stand_for_it(self) -> None:
         page = ring(175, self.TITLE.replace("node 2", "node 3"), MAY_BE_LOST)
+        self.assertEqual(broken(story_of(self.LOST_WRITE), page, losses=[self.LOSS]), {LOST})
+
+    def test_the_page_has_to_say_that_writes_may_be_lost(self) -> None:
+        page = ring(175, "Node 2 sends no data.", f"1 more:\nCRITICAL: {self.TITLE}")
         self.assertEqual(broken(story_of(self.LOST_WRITE), page, losses=[self.LOSS]), {LOST})
 
     def test_only_a_fault_of_its_engine_delays_or_hides_a_loss(self) -> None:

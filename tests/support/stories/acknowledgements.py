@@ -26,7 +26,9 @@ def find_lost_reminders(story: Story, outcome: Outcome) -> Iterator[str]:
         if ended_s > _expiry_s(story, each) + _ROUNDING_S and story.has_daemon(each.at_s, ended_s):
             yield f"the acknowledgement of {each.at_s:g} s outlasts its time"
         is_due = ended_s - each.at_s > _TOLD_S and _is_undisturbed(story, each.at_s, ended_s)
-        if is_due and not _messages_about(each, outcome):
+        # The quota of the chat can hold back the page itself.
+        is_known = any(told.at_s <= each.at_s and _is_about(told, each) for told in outcome.chat)
+        if is_due and is_known and not _messages_about(each, outcome):
             yield f"the chat does not learn of the acknowledgement of {each.at_s:g} s"
 
 

@@ -23,7 +23,7 @@ _CONFIRM_S = 10
 """Swim confirms a death within this time, unless its observers have faults too."""
 _REFUSED_S = 10
 """A process that is refused for this time is no restart."""
-_SAME_FAULT_S = 60
+SAME_FAULT_S = 60
 """A node stays told for this time after its return."""
 _SAME_LOOP_S = 120
 _SAME_OUTAGE_S = 10
@@ -115,7 +115,7 @@ def absent_since_s(story: Story, node: int, absence: Span) -> float:
     """Return the start of the first absence that is the same fault as this one."""
     loops = (Kind.RESTART_LOOP, Kind.FAILING_START)
     has_loop = any(fault.kind in loops and node in fault.nodes for fault in story.faults)
-    return first_start_s(absence, story.absences_of(node), _SAME_LOOP_S if has_loop else _SAME_FAULT_S)
+    return first_start_s(absence, story.absences_of(node), _SAME_LOOP_S if has_loop else SAME_FAULT_S)
 
 
 def _shown_s(story: Story, outcome: Outcome, fault: Fault, node: int, absence: Span) -> float | None:
@@ -144,7 +144,7 @@ def _disks(story: Story) -> Iterator[Duty]:
         for node, repair_s in fault.repairs_s.items():
             whole = Span(fault.at_s, repair_s)
             alike = (each for each in story.faults if each.kind is fault.kind and node in each.nodes)
-            since_s = first_start_s(whole, (Span(each.at_s, each.repairs_s[node]) for each in alike), _SAME_FAULT_S)
+            since_s = first_start_s(whole, (Span(each.at_s, each.repairs_s[node]) for each in alike), SAME_FAULT_S)
             # Only a process that runs probes its disk.
             for span in _without(whole, story.absences_of(node)):
                 yield Duty(Subject(topic, node), span, since_s, due_s(story, span.from_s, frozenset({node})))

@@ -4,10 +4,9 @@ from collections.abc import Iterator
 
 from tests.support.stories.duties import Duty
 from tests.support.stories.outcome import Outcome
-from tests.support.stories.reading import Topic, names
+from tests.support.stories.reading import LOSSES, Topic, names
 
 _OF_NODE = (Topic.ABSENCE, Topic.HANGING_DISK, Topic.FULL_DISK)
-_OF_LOSS = (Topic.LOST_WRITE, Topic.FAILED_FLUSH)
 
 
 def find_lost_pages(duties: list[Duty], outcome: Outcome) -> Iterator[str]:
@@ -20,7 +19,7 @@ def find_lost_pages(duties: list[Duty], outcome: Outcome) -> Iterator[str]:
             closed_s = _last_close_s(duty, outcome)
             if closed_s < duty.span.to_s:
                 yield f"at {closed_s:g} s, the alert about {what} closes, although that lasts"
-        elif duty.subject.topic in _OF_LOSS and not _is_in_chat(duty, outcome):
+        elif duty.subject.topic in LOSSES and not _is_in_chat(duty, outcome):
             yield f"at {duty.due_s:g} s, the chat has not been told of {what}"
 
 

@@ -3,12 +3,13 @@
 import math
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
-from tests.support.stories.duties import HANGING_START_S, PAGE_S, Duty, due_s
+from tests.support.stories.duties import HANGING_START_S, PAGE_S, SAME_FAULT_S, Duty, due_s
 from tests.support.stories.outcome import Outcome, Ring
-from tests.support.stories.reading import ABOUT_LOSS, Subject, Topic, names
+from tests.support.stories.reading import ABOUT_LOSS, OUTAGE, Subject, Topic, names
 from tests.support.stories.story import OF_LOSS, OF_TWIN, Fault, Kind, Span, Story
 
 _ELECTION_S = 2
@@ -146,6 +147,8 @@ def _first_names_blocked_node(story: Story, ring: Ring, open_alerts: list[Ring])
     for fault in story.faults:
         if fault.kind not in _TOPICS_OF_BLOCKED or not fault.span.has(ring.at_s):
             continue
+        if not any(each.at_s >= fault.at_s and names(each.told, OUTAGE) for each in open_alerts):
+            continue
         for node in fault.nodes:
             subject = Subject(_TOPICS_OF_BLOCKED[fault.kind], node)
             is_new = names(ring.told, subject) and not any(names(each.told, subject) for each in open_alerts)
@@ -155,13 +158,13 @@ def _first_names_blocked_node(story: Story, ring: Ring, open_alerts: list[Ring])
 
 
 def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
-    cause_by_fault = [(fault, _reasons_of(story, fault)) for fault in story.faults]
-    causes = [cause for _, cause in cause_by_fault]
+    cause_by_harm = [(harm, _reasons_of(story, harm)) for fault in story.faults for harm in _harms_of(fault)]
+    causes = [cause for _, cause in cause_by_harm]
     for outage in _worsenings(story, outcome):
         # If the outage rings through a silence, its fault rings again when it outlasts that silence.
-        unsilenced = [(fault, cause) for fault, cause in cause_by_fault if not _is_only_silenced_by_node(story, fault)]
+        unsilenced = [(fault, cause) for fault, cause in cause_by_harm if not _is_only_silenced_by_node(story, fault)]
         stopping = [(fault, cause) for fault, cause in unsilenced if fault.kind not in OF_LOSS]
-        recent = [cause for fault, cause in stopping if 0 <= outage.from_s - _harm_s(fault) <= _TOGETHER_S]
+        recent = [cause for fault, cause in stopping if 0 <= outage.from_s - fault.at_s <= _TOGETHER_S]
         for cause in recent:
             cause.append(_Reason(outage))
         if not recent:
@@ -175,9 +178,8 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
         if fault.kind is Kind.LOST_WRITE:
             pauses = (idle for idle in story.idle if idle.overlaps(fault.at_s, fault.at_s + _BLOCKED_S))
             causes += [[_Reason(idle, doubt=Doubt.POSSIBLE_LOSS)] for idle in pauses]
-        # The pause of a machine is a fault of its own.
-        if fault.kind is Kind.WOKEN_PROCESS:
-            causes += [[_Reason(fault.spans_without_process(node)[0], fault.nodes)] for node in fault.nodes]
+        if fault.kind in (Kind.HANGING_DISK, Kind.FULL_DISK):
+            causes += [[reason] for reason in _returns_of_disk(story, fault)]
         # A node that is cut off around a start of the daemon looks frozen until it has reconnected.
         if fault.kind is Kind.PARTITION:
             starts_s = (each.to_s for each in story.downtimes if abs(each.to_s - fault.at_s) <= _BLOCKED_S)
@@ -188,16 +190,25 @@ def _causes(story: Story, outcome: Outcome) -> list[_Cause]:
     return [cause for cause in causes if cause]
 
 
-def _harm_s(fault: Fault) -> float:
-    """Return when a fault begins to do harm. A twin does none while it only waits."""
-    if fault.kind in OF_TWIN:
-        [node] = fault.nodes
-        return fault.spans_without_process(node)[-1].from_s
-    return fault.at_s
+def _harms_of(fault: Fault) -> list[Fault]:
+    """Return the parts of a fault that do harm. A twin does none while it only waits."""
+    if fault.kind not in OF_TWIN:
+        return [fault]
+    [node] = fault.nodes
+    absences = fault.spans_without_process(node)
+    return [replace(fault, at_s=span.from_s, repairs_s={node: span.to_s}) for span in absences]
+
+
+def _returns_of_disk(story: Story, fault: Fault) -> Iterator[_Reason]:
+    """A disk that was not probed for so long is no longer told. If its node returns with it, that is a new fault."""
+    for node, repair_s in fault.repairs_s.items():
+        for absence in story.absences_of(node):
+            if fault.at_s < absence.to_s - SAME_FAULT_S and absence.length_s > SAME_FAULT_S and absence.to_s < repair_s:
+                yield _Reason(Span(absence.to_s, repair_s), frozenset({node}))
 
 
 def _is_only_silenced_by_node(story: Story, fault: Fault) -> bool:
-    at_s = _harm_s(fault) + _TOGETHER_S
+    at_s = fault.at_s + _TOGETHER_S
     return not story.is_silenced(at_s) and any(story.is_silenced(at_s, frozenset({node})) for node in fault.nodes)
 
 
@@ -217,7 +228,7 @@ def _reasons_of(story: Story, fault: Fault) -> _Cause:
         return []
     doubt = Doubt.UNSEEN_NODE if fault.kind is Kind.LEAVE else None
     within_s = HANGING_START_S if fault.kind is Kind.HANGING_START else PAGE_S
-    spans = {node: Span(_harm_s(fault), repair_s) for node, repair_s in fault.repairs_s.items()}
+    spans = {node: Span(fault.at_s, repair_s) for node, repair_s in fault.repairs_s.items()}
     return [_Reason(span, frozenset({node}), doubt, within_s) for node, span in spans.items()]
 
 

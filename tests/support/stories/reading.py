@@ -35,6 +35,7 @@ class Subject(NamedTuple):
 
 
 OUTAGE = Subject(Topic.OUTAGE)
+LOSSES = (Topic.LOST_WRITE, Topic.FAILED_FLUSH)
 _WORDS_BY_TOPIC = {
     Topic.ABSENCE: r"died|not answer|disconnected|sen[dt]s? no data|restart|\bstart|is gone|(its|the|their) number",
     Topic.HANGING_DISK: r"disks? of .* h[au]ng|fsyncs ha(ve|d) stopped",
@@ -49,6 +50,9 @@ def names(told: Told, subject: Subject) -> bool:
     """Return whether a message says that this is, or was, the matter. Its advice and its JSON do not count."""
     if subject == OUTAGE:
         return any(map(_ABOUT_OUTAGE.search, told.statements))
+    # A title such as "writes began and never ended" does not say that data is at stake.
+    if subject.topic in LOSSES and not ABOUT_LOSS.search(told.text):
+        return False
     return any(_clause_names(clause, subject) for clause in _clauses(told))
 
 
