@@ -55,7 +55,8 @@ VIZCTL_TERMS_WITHOUT_CERTIFICATE = VIZCTL_TERMS._replace(
 class TlsAdvice:
     """Adds advice to the errors of connections with the same settings, until a daemon has accepted one of them."""
 
-    def __init__(self, terms: TlsTerms | None, credentials: grpc.ChannelCredentials | None) -> None:
+    # The quotes keep ``inspect.signature`` from looking for the module.
+    def __init__(self, terms: TlsTerms | None, credentials: "grpc.ChannelCredentials | None") -> None:  # noqa: UP037
         """
         :param terms: ``None``: give no advice, as for the daemon's own publishers.
         :param credentials: those of the connections; ``None``: no TLS.
