@@ -233,6 +233,10 @@ class RingTests(SynchronousTestCase):
 
 
 class DrawTests(SynchronousTestCase):
+    def test_two_thirds_of_the_stories_have_a_duty_by_their_nodes_and_disks_alone(self) -> None:
+        with_duty = sum(bool(deadlines(draw_story(seed))) for seed in range(300))
+        self.assertGreaterEqual(with_duty, 200)
+
     def test_the_stories_have_each_kind_of_fault(self) -> None:
         stories = [draw_story(seed) for seed in range(300)]
         faults = [fault for story in stories for fault in story.faults]

@@ -48,6 +48,9 @@ _OF_SEVERAL_NODES = (Kind.CRASH, Kind.FREEZE, Kind.HANGING_DISK, Kind.FULL_DISK,
 _OF_PLANNED_WORK = (Kind.CRASH, Kind.CRASH, Kind.LEAVE, Kind.REPLACEMENT, Kind.TAKEOVER)
 _EXCLUSIVE = (OF_PROCESS | {Kind.BRIEF_TWIN}, {Kind.HANGING_DISK, Kind.FULL_DISK})
 """A node has at most one fault of each of these groups at a time."""
+_ALWAYS_RINGING = (Kind.CRASH, Kind.FREEZE, Kind.HANGING_DISK, Kind.FULL_DISK, Kind.REPLACEMENT)
+_LASTING_S = 40
+_MAX_FAULTS = 5
 _MAX_FAULT_S = 600
 _SEEN_S = 10
 """A silence that is meant to cover a fault lasts at least so much longer."""
@@ -74,7 +77,7 @@ def _about(rng: Random, *choices_s: float) -> float:
 def _with_faults(rng: Random, story: Story) -> Story:
     """Add up to five faults, which can overlap, and silences for some."""
     at_s = _FIRST_FAULT_S
-    for _ in range(rng.choice((1, 2, 3, 3, 4, 4, 5, 5))):
+    for _ in range(rng.choice((1, 2, 3, 3, 4, 4, _MAX_FAULTS, _MAX_FAULTS))):
         [kind] = rng.choices(list(_WEIGHTS), list(_WEIGHTS.values()))
         fault = _draw_fault(rng, story, kind, at_s)
         if any(_exclude_each_other(fault, other) for other in story.faults):
@@ -83,6 +86,22 @@ def _with_faults(rng: Random, story: Story) -> Story:
         if rng.random() < 0.2:
             story = replace(story, silences=(*story.silences, _draw_silence(rng, fault)))
         at_s += _about(rng, 2, 10, 10, 30, 30, 60, 120)
+    return _with_lasting_fault(Random(f"lasting {story.seed}"), story, at_s)
+
+
+def _with_lasting_fault(rng: Random, story: Story, at_s: float) -> Story:
+    """Add a fault that has to ring to most of the stories that may have none. The others test the quiet."""
+
+    def must_ring(fault: Fault) -> bool:
+        is_silenced = story.is_silenced(fault.at_s, fault.nodes)
+        return fault.kind in _ALWAYS_RINGING and fault.span.length_s > _LASTING_S and not is_silenced
+
+    if any(map(must_ring, story.faults)) or len(story.faults) == _MAX_FAULTS or rng.random() < 0.15:
+        return story
+    candidates = (_draw_fault(rng, story, rng.choice(_ALWAYS_RINGING), at_s) for _ in range(10))
+    for fault in filter(must_ring, candidates):
+        if not any(_exclude_each_other(fault, other) for other in story.faults):
+            return replace(story, faults=(*story.faults, fault))
     return story
 
 
