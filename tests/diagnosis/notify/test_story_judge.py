@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.stories.draw import draw_story
 from tests.support.stories.duties import find_duties
 from tests.support.stories.judge import Promise, judge
-from tests.support.stories.needless_pages import Doubt, explain_rings
+from tests.support.stories.needless_pages import Blame, Doubt, explain_rings
 from tests.support.stories.outcome import Confirmation, Loss, Outcome, Ring, Stop, Told
 from tests.support.stories.receivers import PAGER, Receivers
 from tests.support.stories.story import DaemonFault, Fault, Kind, Silence, Span, Story
@@ -91,7 +91,7 @@ class NodeTests(SynchronousTestCase):
     def test_a_node_is_down_while_its_start_fails_or_hangs_or_a_twin_has_its_number(self) -> None:
         for fault, confirmed_s, due_s in [
             (replace(CRASH, kind=Kind.FAILING_START, amount=4), 52, 75),
-            (replace(CRASH, kind=Kind.HANGING_START), 52, 110),
+            (replace(CRASH, kind=Kind.HANGING_START), 52, 105),
             (replace(CRASH, kind=Kind.TWIN), 77, 100),
             (replace(CRASH, kind=Kind.WOKEN_PROCESS), 152, 175),
         ]:
@@ -201,6 +201,11 @@ class StatementTests(SynchronousTestCase):
         self.assertTrue(self.is_false(told(150, "ENDED: Node 2 did not answer for 6 s.", to_s=51)))
         self.assertFalse(self.is_false(told(150, "ENDED: Node 2 did not answer for 1 min 12 s.", to_s=120)))
 
+    def test_a_title_may_not_name_another_cause(self) -> None:
+        twin = Fault(Kind.TWIN, 45, {3: 100})
+        self.assertTrue(self.is_false(told(80, "CRITICAL: Node 3 is down: its start hangs."), twin))
+        self.assertFalse(self.is_false(told(80, "CRITICAL: node-3b has taken its number; node 3 died."), twin))
+
     def test_one_outage_may_not_be_counted_twice(self) -> None:
         self.assertTrue(self.is_false(told(150, "ENDED: Node 2 did not answer.", "This happened at least 2 times.")))
 
@@ -226,6 +231,13 @@ class RingTests(SynchronousTestCase):
         self.assertEqual(
             broken(story_of(CRASH), ring(50, "Node 2 disconnected."), ring(55, "Node 2 died.")), {NEEDLESS}
         )
+
+    def test_a_node_that_its_outage_has_not_named_may_ring_once(self) -> None:
+        story = story_of(replace(CRASH, kind=Kind.HANGING_START))
+        down = ring(100, "Node 2 is down: its start hangs.")
+        for first_title, why in ("Shard 0 has no leader.", Doubt.UNKNOWN_NODE), ("Node 2 died.", Blame.NEEDLESS):
+            outcome = outcome_of(ring(49, first_title, NO_WRITES), down, stops=[stop(0, 45.5)])
+            self.assertEqual(list(explain_rings(story, outcome, duties=[]))[-1], (down, why))
 
     def test_an_alert_has_to_close(self) -> None:
         page = ring(50, "Node 2 died.", closed_s=math.inf)

@@ -10,8 +10,8 @@ from tests.support.stories.story import OF_LOSS, OF_START, OF_TWIN, Fault, Kind,
 
 PAGE_S = 30
 """A node that is down, a disk that hangs or is full, or a shard without writes, pages within this time."""
-HANGING_START_S = 65
-"""The same for a node whose first start hangs. A start may take 60 s from the death."""
+HANGING_START_S = 60
+"""The same for a node whose first start hangs, counted from its death."""
 _LOSS_S = 45
 """The same for a write that an engine has skipped."""
 _FAILED_FLUSH_S = 100

@@ -25,8 +25,13 @@ _MIN_FLUSH_S = 30
 """No flush is overdue sooner."""
 _LATE_STOP_S = 20
 _BLOCKED_S = 12
-_TOPICS_OF_BLOCKED = {Kind.FREEZE: Topic.ABSENCE, Kind.HANGING_DISK: Topic.HANGING_DISK}
-_BLOCKING = (*_TOPICS_OF_BLOCKED, Kind.PARTITION)
+_TOPICS_OF_UNKNOWN = {
+    Kind.FREEZE: Topic.ABSENCE,
+    Kind.HANGING_DISK: Topic.HANGING_DISK,
+    Kind.HANGING_START: Topic.ABSENCE,
+}
+"""The faults whose node the events can show later than their outage."""
+_BLOCKING = (Kind.FREEZE, Kind.HANGING_DISK, Kind.PARTITION)
 _STEP_S = 0.5
 _CERTAIN_STOP = re.compile(r"\d shards? takes? no writes")
 _AT_RISK = re.compile(r"probably take|may fail")
@@ -128,7 +133,7 @@ def _ended_doubt(story: Story, ring: Ring, earlier: list[Ring]) -> Doubt | None:
     if not earlier:
         return None
     open_alerts = [each for each in earlier if each.is_open(ring.at_s)]
-    if _first_names_blocked_node(story, ring, open_alerts):
+    if _first_names_node(story, ring, open_alerts):
         return Doubt.UNKNOWN_NODE
     previous = earlier[-1]
     if _CERTAIN_STOP.search(ring.told.text) and not _CERTAIN_STOP.search(previous.told.text):
@@ -142,15 +147,15 @@ def _ended_doubt(story: Story, ring: Ring, earlier: list[Ring]) -> Doubt | None:
     return Doubt.POSSIBLE_LOSS if is_flushing and ABOUT_LOSS.search(ring.told.text) and not is_known else None
 
 
-def _first_names_blocked_node(story: Story, ring: Ring, open_alerts: list[Ring]) -> bool:
+def _first_names_node(story: Story, ring: Ring, open_alerts: list[Ring]) -> bool:
     """An outage can page before the events show which node has failed. That node needs an alert, too."""
     for fault in story.faults:
-        if fault.kind not in _TOPICS_OF_BLOCKED or not fault.span.has(ring.at_s):
+        if fault.kind not in _TOPICS_OF_UNKNOWN or not fault.span.has(ring.at_s):
             continue
         if not any(each.at_s >= fault.at_s and names(each.told, OUTAGE) for each in open_alerts):
             continue
         for node in fault.nodes:
-            subject = Subject(_TOPICS_OF_BLOCKED[fault.kind], node)
+            subject = Subject(_TOPICS_OF_UNKNOWN[fault.kind], node)
             is_new = names(ring.told, subject) and not any(names(each.told, subject) for each in open_alerts)
             if is_new and not story.is_silenced(ring.at_s, frozenset({node})):
                 return True

@@ -5,13 +5,15 @@ from collections.abc import Iterator
 
 from tests.support.stories.outcome import Outcome, Told
 from tests.support.stories.reading import ABOUT_LOSS
-from tests.support.stories.story import OF_LOSS, OF_PROCESS, OF_TWIN, Fault, Kind, Story
+from tests.support.stories.story import OF_LOSS, OF_PROCESS, OF_START, OF_TWIN, Fault, Kind, Story
 
 _ENDED = OF_PROCESS - {Kind.FREEZE}
 _OF_DISK = {Kind.HANGING_DISK, Kind.FULL_DISK, Kind.SLOW_DISK, Kind.SLOW_FLUSHES}
 _KINDS_BY_WORDS = {
     r"partition|(can't|could not) reach|cut off from": {Kind.PARTITION},
     r"\bdied\b|restart": _ENDED,
+    r"\bstart h[au]ng": {Kind.HANGING_START},
+    r"\bstarts? fail": OF_START,
     r"\bleft\b": {Kind.LEAVE},
     r"taken (its|the) number": {Kind.TAKEOVER, *OF_TWIN},
     r"disk|fsync (is|was) slow": _OF_DISK,
@@ -60,8 +62,8 @@ def _wrong_nodes(faults: list[Fault], told: Told) -> Iterator[str]:
     if said_dead - ended:
         yield f"node {min(said_dead - ended)} has not died"
     # A new process has a name that ends with b.
-    before_died, _, _ = told.title.rpartition(" died")
-    for node in map(int, _NEW_NAME.findall(before_died)):
+    about_deaths = " ".join(clause for clause in told.title.split(";") if " died" in clause)
+    for node in map(int, _NEW_NAME.findall(about_deaths)):
         if sum(fault.kind in _ENDED and node in fault.nodes for fault in faults) < 2:
             yield f"the new process of node {node} has not died"
     # A partition affects the nodes of both sides.
