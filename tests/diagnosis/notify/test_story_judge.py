@@ -65,6 +65,7 @@ class NodeTests(SynchronousTestCase):
             ("Shard 2 has no leader.", "What to do: Start node 2."),
             ("Node 1 died; node 2 can't reach node 3.", ""),
             ("The disk of node 2 hangs.", ""),
+            ("Node 1 died.", "1 more:\nENDED: Node 2 died."),
         ]:
             self.assertIn(LOST, broken(story_of(CRASH), ring(50, title, body)), title)
 

@@ -1,7 +1,6 @@
 """Reads from the text of a message which faults it names, as the person on call would."""
 
 import re
-from collections.abc import Iterator
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -48,24 +47,24 @@ _WORDS_BY_TOPIC = {
 
 def names(told: Told, subject: Subject) -> bool:
     """Return whether a message says that this is, or was, the matter. Its advice and its JSON do not count."""
-    if subject == OUTAGE:
-        return any(map(_ABOUT_OUTAGE.search, told.statements))
-    # A title such as "writes began and never ended" does not say that data is at stake.
-    if subject.topic in LOSSES and not ABOUT_LOSS.search(told.text):
+    title, *lines = told.statements
+    if subject.topic not in LOSSES:
+        # A message can list another incident that has ended. Only its loss remains.
+        lines = [line for line in lines if not line.startswith("ENDED")]
+    elif not ABOUT_LOSS.search(told.text):
+        # A title such as "writes began and never ended" does not say that data is at stake.
         return False
-    return any(_clause_names(clause, subject) for clause in _clauses(told))
+    clauses = (clause for line in (title, *lines) for clause in _CLAUSE_END.split(line))
+    return any(_clause_names(clause, subject) for clause in clauses)
 
 
 def nodes_in(text: str) -> set[int]:
     return {int(number) for listed in _NODES.findall(text) for number in re.findall(r"\d+", listed)}
 
 
-def _clauses(told: Told) -> Iterator[str]:
-    for line in told.statements:
-        yield from _CLAUSE_END.split(line)
-
-
 def _clause_names(clause: str, subject: Subject) -> bool:
+    if subject == OUTAGE:
+        return _ABOUT_OUTAGE.search(clause) is not None
     if subject.topic is Topic.ABSENCE and _ALL_NODES.search(clause):
         return True
     is_about_topic = re.search(_WORDS_BY_TOPIC[subject.topic], clause, re.IGNORECASE) is not None
