@@ -39,6 +39,29 @@ class StallAndWritesTests(ScriptedTests):
             self.cluster.send(self.cluster.applied(1, 7))
         self.assertFalse(self.has_finding())
 
+    def count(self, *counts: tuple[int, int]) -> None:
+        """Stall for a second before each count of the writes that have begun and ended."""
+        for begun, ended in counts:
+            self.stall(1)
+            fields = {"writes_begun": begun, "writes_ended": ended}
+            self.cluster.send(self.cluster.event("Lsm.Operations", 1, owner=7, node=1, **fields))
+
+    def test_writes_that_are_delayed_but_keep_up_are_no_stall(self) -> None:
+        for delay_s in 1, 2, 3:
+            self.setUp()
+            self.count(*[(200, 0)] * delay_s, *[(210, 190), (190, 210)] * 10)
+            self.assertFalse(self.has_finding(), delay_s)
+
+    def test_a_trickle_is_one_also_if_the_clients_wait(self) -> None:
+        for later_count in (200, 1), (200, 100), (1, 1):
+            self.setUp()
+            self.count((200, 0), *[later_count] * 10)
+            self.assertTrue(self.has_finding(), later_count)
+
+    def test_writes_that_keep_up_only_now_and_then_are_one(self) -> None:
+        self.count(*[(200, 0), (200, 0), (200, 0), (200, 200)] * 4)
+        self.assertTrue(self.has_finding())
+
     def test_silence_and_other_writes_are_no_recovery(self) -> None:
         cluster = self.cluster
         self.stall(1)

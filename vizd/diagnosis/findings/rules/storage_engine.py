@@ -30,6 +30,12 @@ _COUNTED_MS = 1_100
 """``Lsm.Operations`` counts the writes of about this time before it, or since the previous such event."""
 _MAX_WAITING = 2**32
 """No count has more writes, so a higher number of waiting ones would change nothing."""
+_KEEPING_UP = 0.75
+"""An engine keeps up with its clients if it ends this share of the writes that begin. Their number varies."""
+_MAX_DELAY_COUNTS = 4
+"""It does not if more writes wait than it ends in so many counts. Then few begin only because the clients wait."""
+_KEEPS_UP_MS = 1_600
+"""A count that has shown this holds until the next one is overdue."""
 _SHORT_STALL_MS = 2_500
 """A stall that writes have ended within this time has only slowed them down. Seeing that takes up to two counts."""
 
@@ -40,12 +46,14 @@ class _Stall(NamedTuple):
     :ivar ts: when it was first reported, and ``last_ts`` when last.
     :ivar has_count: the engine has counted writes since ``ts``.
     :ivar waiting: the writes of these counts that have begun and not ended.
+    :ivar kept_up_ms: when a count last showed that the stall only delays the writes, by the time of the log.
     """
 
     ts: int
     has_count: bool = False
     last_ts: int = 0
     waiting: int = 0
+    kept_up_ms: int = 0
 
 
 class StallWithoutCompaction(NodeRule):
@@ -81,8 +89,8 @@ class StallWithoutCompaction(NodeRule):
     )
     closes_when = (
         "The compaction that the engine needs starts; or the flush that it needs is running when it reports its next"
-        " stall; or most writes of the engine end again; or no stall is reported"
-        f" for {duration_text(STALL_LASTS_MS)}."
+        " stall; or most writes of the engine end again, even if each is delayed by a few seconds; or no stall is"
+        f" reported for {duration_text(STALL_LASTS_MS)}."
     )
     limitations = (
         "The daemon misses a running compaction that began before the start of its log and reports no progress. A"
@@ -138,12 +146,21 @@ class StallWithoutCompaction(NodeRule):
         unfinished = waiting if event.ts - stall.last_ts <= _COUNTED_MS else begun - ended
         # The first count after the start of a stall also has writes that ended before it.
         are_writes_later = stall.has_count or event.ts - stall.ts > _COUNTED_MS
-        if not (are_writes_later and ended > max(0, unfinished)):
-            self._stalls.set_newest(event.engine, stall._replace(has_count=True, waiting=waiting))
-            return
-        del self._stalls[event.engine]
+        stall = stall._replace(has_count=True, waiting=waiting)
+        keeps_up = ended >= _KEEPING_UP * begun and 0 < waiting <= _MAX_DELAY_COUNTS * ended
+        if are_writes_later and ended > max(0, unfinished):
+            del self._stalls[event.engine]
+            self._end_stall(event, is_harmless=event.ts - stall.ts <= _SHORT_STALL_MS)
+        elif are_writes_later and keeps_up:
+            # The stall stays known, so that a growing number of waiting writes still shows.
+            self._stalls.set_newest(event.engine, stall._replace(kept_up_ms=self.cluster.time.now_ms))
+            self._end_stall(event, is_harmless=True)
+        else:
+            self._stalls.set_newest(event.engine, stall)
+
+    def _end_stall(self, event: Event, *, is_harmless: bool) -> None:
         subject = event.engine_subject
-        if event.ts - stall.ts > _SHORT_STALL_MS or self.cases.is_problem(subject):
+        if not is_harmless or self.cases.is_problem(subject):
             self.cases.end_condition(subject)
         else:
             # Otherwise the short stalls of an engine that writes all the time would add up.
@@ -153,7 +170,8 @@ class StallWithoutCompaction(NodeRule):
     def process_second(self) -> None:
         for engine in list(self._stalls):
             case = self.cases.get(subject_of(engine))
-            if case is None or case.ceased_ms is not None:
+            has_kept_up = self.cluster.time.now_ms - self._stalls[engine].kept_up_ms < STALL_LASTS_MS
+            if (case is None or case.ceased_ms is not None) and not has_kept_up:
                 del self._stalls[engine]
 
     def _process_stall(self, event: Event) -> None:
@@ -169,6 +187,8 @@ class StallWithoutCompaction(NodeRule):
             return
         stall = self._stalls.get(engine) or _Stall(event.ts)
         self._stalls.set_newest(engine, stall._replace(last_ts=event.ts))
+        if self.cluster.time.now_ms - stall.kept_up_ms <= _KEEPS_UP_MS:
+            return
         where = self.cluster.engine_text(event)
         if needs_flush:
             reason = _NO_FLUSH
