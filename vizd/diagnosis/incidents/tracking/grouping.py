@@ -194,7 +194,9 @@ class Groups:
 
     def is_over(self, record: Record, now_ms: int) -> bool:
         """Return whether an incident has been quiet for long enough to end."""
-        return record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms
+        is_quiet = record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms
+        # After a start of the daemon, a problem that lasts shows only when its nodes have had time to reconnect.
+        return is_quiet and not self._cluster.has_just_resumed
 
     def remove_record(self, record: Record) -> list[Problem]:
         """Remove an incident that has ended. Return copies of its problems that last, for another incident.
