@@ -4,6 +4,6 @@
 has what the first two need. The other modules move what a rule has kept in its own memory. ``Folds.restore`` calls them
 all.
 
-The notifier reads its own earlier format, in ``vizd.diagnosis.notify.state_v1``.
+The notifier reads its own earlier formats, in ``vizd.diagnosis.notify.state_v1`` and ``state_v2``.
 A field that was only added later needs no reader here: it has a default where it is declared.
 """

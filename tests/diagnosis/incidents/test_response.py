@@ -7,9 +7,11 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.actions import HOUR_MS, acknowledge, begin, end, request_id
 from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.folds.served_cluster import ServedCluster
-from vizd.diagnosis.incidents.incident import Acknowledgement, CriticalProblem, Headline, Impact, Incident
-from vizd.diagnosis.incidents.response.extent import Extent
+from vizd.diagnosis.incidents.incident import Acknowledgement, Headline, Impact, Incident, Outline
+from vizd.diagnosis.incidents.response.faults import FULL_DISK, LOW_SPACE
+from vizd.diagnosis.incidents.response.known import Circumstances, Known
 from vizd.diagnosis.incidents.response.record import Response
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.text.report import report
 from vizd.eventlog.requests import ForgetNode, WithdrawAcknowledgement
 
@@ -111,18 +113,28 @@ class AcknowledgementTests(ResponseCase):
 
 def incident_with(*, down: tuple[int, ...] = (), problem: str = "", severity: str = "critical", **impact) -> Incident:
     """:param problem: ``forecast`` or ``harm``; empty if no critical problem lasts."""
-    problems = (CriticalProblem(1, is_forecast=problem == "forecast", may_lose_data=False),) if problem else ()
-    headline = Headline(down_nodes=down, away_nodes=down, critical_problems=problems)
+    problems = (
+        (Outline(LOW_SPACE if problem == "forecast" else FULL_DISK, 1, "critical", from_ms=0),) if problem else ()
+    )
+    headline = Headline(down_nodes=down, away_nodes=down, problems=problems)
     impact["is_forecast"] = problem == "forecast"
     return Incident("x.1", severity, "", "", "", True, 0, None, impact=Impact(**impact), headline=headline)
 
 
-class ExtentTests(SynchronousTestCase):
+def is_worse(known: Known, incident: Incident, at_s: int, silenced: frozenset[int] = frozenset()) -> bool:
+    circumstances = Circumstances(at_s * 1_000, Silenced(nodes=silenced))
+    news = known.follow(incident, circumstances)
+    if news:
+        known.accept(incident, circumstances, news)
+    return bool(news)
+
+
+class NewsTests(SynchronousTestCase):
     def worsenings(self, *phases: tuple[int, Incident], silenced: frozenset[int] = frozenset()) -> list[int]:
         """Return the phases in which it has become worse, without the first. Each lasts so many seconds."""
-        extent = Extent()
+        known = Known()
         seconds = [(index, incident) for index, (length_s, incident) in enumerate(phases) for _ in range(length_s)]
-        worse = [index for at_s, (index, each) in enumerate(seconds) if extent.follow(each, at_s * 1_000, silenced)]
+        worse = [index for at_s, (index, each) in enumerate(seconds) if is_worse(known, each, at_s, silenced)]
         return [index for index in worse if index]
 
     def test_a_higher_severity_and_lost_writes(self) -> None:
@@ -155,15 +167,16 @@ class ExtentTests(SynchronousTestCase):
 
     def test_a_forecast_that_comes_true_and_a_relapse(self) -> None:
         forecast, harm, calm = incident_with(problem="forecast"), incident_with(problem="harm"), incident_with()
-        phases = (5, forecast), (5, harm), (590, calm), (5, harm), (605, calm), (5, forecast)
-        self.assertEqual(self.worsenings(*phases), [1, 5])
+        phases = (5, forecast), (5, harm), (50, calm), (5, harm), (590, calm), (5, forecast), (605, calm), (5, forecast)
+        self.assertEqual(self.worsenings(*phases), [1, 7])
 
 
 class MergeTests(ResponseCase):
     def responses(self, *incidents: Incident) -> list[Response]:
         responses = [Response() for _ in incidents]
         for response, incident in zip(responses, incidents, strict=True):
-            response.extent.follow(incident, 0, frozenset())
+            is_worse(response.known, incident, at_s=0)
+            response.is_alarming = incident.severity == "critical"
         return responses
 
     def test_an_acknowledgement_goes_on_in_the_other_incident_if_that_adds_nothing_worse(self) -> None:
@@ -172,7 +185,7 @@ class MergeTests(ResponseCase):
         part.acknowledgement = Acknowledgement("Ana", 0, HOUR_MS)
         whole.include(part)
         self.assertEqual(whole.acknowledgement, part.acknowledgement)
-        self.assertFalse(whole.has_gained_alarm or whole.extent.follow(dead, 1_000, frozenset()))
+        self.assertFalse(whole.has_gained_alarm or is_worse(whole.known, dead, at_s=1))
 
     def test_it_does_not_cover_a_critical_incident_that_nobody_has_acknowledged(self) -> None:
         whole, part = self.responses(incident_with(problem="harm"), incident_with(problem="harm"))

@@ -7,6 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.notifications import FakeReceiver, ended, opened, record_of
 from vizd.diagnosis.incidents.incident import Acknowledgement, Incident
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.receivers_file import read_receivers
 from vizd.diagnosis.notify.schedule import Schedule
@@ -80,7 +81,7 @@ class AcknowledgementTests(SynchronousTestCase):
 
     def test_a_silence_holds_the_info_back(self) -> None:
         self.during(10, opened("a"))
-        self.situation = Situation(is_silenced=True)
+        self.situation = Situation(silenced=Silenced(is_cluster=True))
         self.assertEqual(self.during(10, acknowledged(opened("a"))), {})
 
     def test_the_info_is_sent_again_after_a_failure(self) -> None:

@@ -15,6 +15,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.notifications import FakeReceiver, ended, opened, recovered
 from tests.support.search import SEARCH
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.attempt import Attempt
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
 from vizd.diagnosis.notify.inputs import Settings, Situation
@@ -244,7 +245,10 @@ class Night:
             inbox = self.random.choice(list(self.inboxes.values()))
             self.set_fault(inbox, self.random.choice([None, None, "down", "mute"]))
         if chance() < 0.003:
-            silences = [Situation(is_silenced=True), Situation(silenced_nodes=frozenset({1}))]
+            silences = [
+                Situation(silenced=Silenced(is_cluster=True)),
+                Situation(silenced=Silenced(nodes=frozenset({1}))),
+            ]
             self.set_situation(self.random.choice([Situation(), Situation(), *silences]))
         if chance() < 0.004:
             self.restart_daemon()
@@ -274,11 +278,11 @@ class Night:
     # What must hold.
 
     def check_beliefs(self) -> None:
-        if self.situation.is_silenced:
+        if self.situation.silenced.is_cluster:
             return
         for incident in self.open:
             shards = incident.impact.stopped_now
-            is_planned = set(incident.nodes) <= self.situation.silenced_nodes and not shards
+            is_planned = set(incident.nodes) <= self.situation.silenced.nodes and not shards
             if is_planned or incident.headline.ended_ms is not None:
                 continue
             known_s = max(self.changed_s[incident.id], self.undisturbed_since_s)

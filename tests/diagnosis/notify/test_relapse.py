@@ -1,10 +1,8 @@
-"""Tests of ``vizd.diagnosis.notify.relapse``: a disk runs out again, while a warning keeps its incident open.
+"""A relapse: a disk runs out again, while a warning keeps its incident open.
 
 The cluster and the pager run in simulated time. Node 1 leads the only shard.
 """
 
-import hashlib
-import json
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any
@@ -13,8 +11,10 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.notifications import FakeReceiver, opened, record_of
-from vizd.diagnosis.incidents.incident import CriticalProblem, Headline, Incident
-from vizd.diagnosis.notify import relapse
+from vizd.diagnosis.incidents.incident import Headline, Incident, Outline
+from vizd.diagnosis.incidents.response import known
+from vizd.diagnosis.incidents.response.faults import LOW_SPACE
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.schedule import Schedule
 from vizd.diagnosis.notify.sources import LogSource
@@ -132,7 +132,7 @@ class PagedCluster(ScriptedCluster):
 
 class RelapseCase(SynchronousTestCase):
     def setUp(self) -> None:
-        self.patch(relapse, "_LONG_CALM_S", CALM_LIMIT_S)
+        self.patch(known, "_BACK_FROM_LOW_SPACE_MS", 1_000 * CALM_LIMIT_S)
 
     def begin(self, *stages: int, nodes: Iterable[int] = (3,)) -> PagedCluster:
         """Return a cluster whose disks have gone through these stages, each of which has paged."""
@@ -231,24 +231,19 @@ class RelapseTests(RelapseCase):
         cluster.fill(FULL)
         self.assertEqual(self.new_pages(), [IS_FULL])
 
-    def test_an_incident_that_has_just_paged_does_not_page_again_when_it_joins_a_calm_one(self) -> None:
+    def test_each_disk_pages_once_when_an_incident_joins_a_calm_one(self) -> None:
         cluster = self.begin(LOW, FULL)
         cluster.calm(LONG_CALM_S)
         cluster.fill(LOW, nodes=[2])
         cluster.fill(LOW)
         self.assertEqual(cluster.one().nodes, (2, 3))
-        self.assertEqual(self.new_pages(), ["CRITICAL: The disk of node 2 is running out of space."])
+        self.assertEqual(self.new_pages(), ["CRITICAL: The disk of node 2 is running out of space.", RUNS_OUT])
         cluster.fill(FULL)
         self.assertEqual(self.new_pages(), [IS_FULL])
 
-    def test_the_keys_are_those_of_1_5_21_until_the_relapse_and_the_end_closes_all(self) -> None:
+    def test_the_end_closes_the_alerts_of_all_stages(self) -> None:
         cluster = self.begin(LOW, FULL)
         cluster.calm(LONG_CALM_S)
-        incident = cluster.one()
-        identity = [None, incident.id, incident.from_ms, 3, 0, False]
-        texts = [json.dumps(each, separators=(",", ":")) for each in ([*identity, "forecast"], identity)]
-        keys = [f"norikv-vizd-{hashlib.sha256(text.encode()).hexdigest()[:20]}" for text in texts]
-        self.assertEqual(cluster.pager.alerts, keys)
         cluster.fill(FULL)
         self.assertEqual(len(cluster.pager.alerts), 3)
         cluster.fill(ENOUGH)
@@ -288,7 +283,7 @@ class TitleTests(RelapseCase):
 class SilenceTests(RelapseCase):
     def check(self, fail: Callable[[PagedCluster], None], repair: Callable[[PagedCluster], None], title: str) -> None:
         """Check that a relapse under a silence pages only if it lasts. One that was over does not end the calm."""
-        for silence in ({"is_silenced": True}, {"silenced_nodes": frozenset({3})}):
+        for silence in ({"silenced": Silenced(is_cluster=True)}, {"silenced": Silenced(nodes=frozenset({3}))}):
             for before in ([LOW], [LOW, FULL]):
                 cluster = self.begin(*before)
                 cluster.calm(LONG_CALM_S)
@@ -316,7 +311,7 @@ class SilenceTests(RelapseCase):
     def test_a_relapse_that_is_over_does_not_page_if_it_has_merged_another_incident(self) -> None:
         cluster = self.begin(LOW)
         cluster.calm(LONG_CALM_S)
-        cluster.silence = {"is_silenced": True}
+        cluster.silence = {"silenced": Silenced(is_cluster=True)}
         cluster.fill(FULL, nodes=[2])
         cluster.fill(FULL)
         cluster.calm(20, nodes=[2, 3])
@@ -326,37 +321,30 @@ class SilenceTests(RelapseCase):
         cluster.fill(LOW)
         self.assertEqual(self.new_pages(), [RUNS_OUT])
 
-    def test_a_silence_for_only_one_node_of_the_incident_does_not_hold_back_its_full_disk(self) -> None:
+    def test_a_silence_for_one_node_of_the_incident_holds_back_only_its_disk(self) -> None:
         cluster = self.begin(LOW, nodes=[2, 3])
         cluster.calm(LONG_CALM_S, nodes=[2, 3])
-        cluster.silence = {"silenced_nodes": frozenset({3})}
+        cluster.silence = {"silenced": Silenced(nodes=frozenset({3}))}
         cluster.fill(FULL)
-        self.assertEqual(self.new_pages(), [IS_FULL])
-        cluster.silence = {}
-        cluster.probe(20)
         self.assertEqual(self.new_pages(), [])
+        cluster.silence = {}
+        cluster.probe(2)
+        self.assertEqual(self.new_pages(), [IS_FULL])
 
-    def kill_a_silenced_node_and_let_another_disk_run_out(self) -> PagedCluster:
+    def test_another_disk_pages_at_once_beside_a_silenced_death(self) -> None:
         cluster = self.begin(LOW, nodes=[2, 3])
         cluster.calm(LONG_CALM_S, nodes=[2, 3])
-        cluster.silence = {"silenced_nodes": frozenset({3})}
+        cluster.silence = {"silenced": Silenced(nodes=frozenset({3}))}
         cluster.kill(3)
         cluster.probe(30)
         cluster.fill(LOW, nodes=[2])
-        self.assertEqual(self.new_pages(), [], "the message would be about the death of node 3")
-        return cluster
-
-    def test_a_forecast_beside_a_silenced_death_pages_when_that_node_is_back(self) -> None:
-        self.kill_a_silenced_node_and_let_another_disk_run_out().revive(3)
-        self.assertEqual(self.new_pages(), ["CRITICAL: The disk of node 2 is running out of space."])
-
-    def test_a_full_disk_beside_a_silenced_death_pages_at_once(self) -> None:
-        self.kill_a_silenced_node_and_let_another_disk_run_out().fill(FULL, nodes=[2])
-        self.assertEqual(self.new_pages(), ["CRITICAL: Node 3 died; the disk of node 2 is full."])
+        cluster.fill(FULL, nodes=[2])
+        expected = ["CRITICAL: The disk of node 2 is running out of space.", "CRITICAL: The disk of node 2 is full."]
+        self.assertEqual(self.new_pages(), expected)
 
     def test_a_problem_that_has_lasted_throughout_a_silence_is_no_relapse(self) -> None:
         cluster = self.begin(LOW)
-        cluster.silence = {"is_silenced": True}
+        cluster.silence = {"silenced": Silenced(is_cluster=True)}
         cluster.probe(LONG_CALM_S, every_s=5)
         cluster.silence = {}
         cluster.probe(20)
@@ -376,31 +364,15 @@ class RestartTests(RelapseCase):
         cluster.probe(20)
         self.assertEqual(self.new_pages(), [RUNS_OUT])
 
-    def test_a_relapse_gets_a_new_key_after_1_5_21_has_stored_the_record(self) -> None:
-        cluster = self.begin(LOW, FULL)
-        cluster.calm(LONG_CALM_S)
-        cluster.fill(LOW)
-        state = json.loads(cluster.stored)
-        [notice] = state["notices"].values()
-        # 1.5.21 drops this field. It would also take a stored forecast for one that has come true, and page.
-        del notice["relapses"]
-        confirmed = notice["knowledge"][PAGER.key]["confirmed"]
-        self.assertEqual((notice["deaths"], confirmed["deaths"], confirmed["is_forecast"]), (1, 1, False))
-        cluster.stored = json.dumps(state).encode()
-        cluster.start_notifier()
-        cluster.calm(LONG_CALM_S)
-        cluster.fill(LOW)
-        self.assertEqual(self.new_pages(), [RUNS_OUT, RUNS_OUT])
 
-
-def version(*problems: CriticalProblem) -> Incident:
+def version(*problems: Outline) -> Incident:
     """Return a critical incident of node 2, in which a warning and these critical problems last."""
     severity = "critical" if problems else "warning"
-    return replace(opened("x"), headline=Headline(severity=severity, critical_problems=problems))
+    return replace(opened("x"), headline=Headline(severity=severity, problems=problems))
 
 
 CALM = version()
-HARMED = version(CriticalProblem(node=2, is_forecast=False, may_lose_data=False))
+HARMED = version(Outline(LOW_SPACE, node=2, severity="critical", from_ms=0))
 START_S = 1_000
 
 
@@ -428,23 +400,10 @@ class ClockTests(SynchronousTestCase):
     def test_the_calm_must_last_for_10_minutes(self) -> None:
         self.assertEqual((self.rings_after(599.5), self.rings_after(600.5)), (1, 2))
 
-    def test_versions_that_an_older_daemon_has_stored_count_by_their_severity(self) -> None:
-        calm, critical = (replace(opened("x"), headline=Headline(severity=each)) for each in ("warning", "critical"))
-        self.assertEqual(self.rings_after(700, calm, critical), 2)
-        self.assertEqual(self.rings_after(700, critical, HARMED), 1)
-
-    def test_the_time_as_a_warning_is_no_calm(self) -> None:
-        self.start(0, severity="warning")
-        self.tick(0, replace(CALM, severity="warning"))
-        self.tick(700, HARMED)
-        [notice] = json.loads(record_of(self.schedule))["notices"].values()
-        self.assertEqual(notice["deaths"], 0)
-
     def test_a_possible_loss_of_data_on_a_silenced_node_pages_once(self) -> None:
-        losing = version(CriticalProblem(node=2, is_forecast=False, may_lose_data=True))
-        losing = replace(losing, impact=replace(losing.impact, may_have_lost_data=True))
+        losing = replace(CALM, impact=replace(CALM.impact, may_have_lost_data=True))
         self.rings_after(0, critical=CALM)
-        self.assertEqual(self.tick(700, losing, silenced_nodes=frozenset({2})), 2)
+        self.assertEqual(self.tick(700, losing, silenced=Silenced(nodes=frozenset({2}))), 2)
         self.assertEqual(self.tick(800, losing), 2)
 
     def test_a_daemon_that_takes_over_does_not_take_an_old_version_for_a_relapse(self) -> None:

@@ -7,7 +7,10 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.notifications import FakeReceiver, ended, opened, record_of, recovered
-from vizd.diagnosis.incidents.incident import Advice, Headline, Impact, Incident
+from vizd.diagnosis.incidents.incident import Advice, Headline, Impact, Incident, Outline, Stop
+from vizd.diagnosis.incidents.response.faults import AWAY, MINOR
+from vizd.diagnosis.incidents.response.known import Circumstances
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.notice import Notice
@@ -59,6 +62,11 @@ class ScheduleCase(SynchronousTestCase):
     def message(self, *versions: Incident) -> Message:
         [message] = self.during(TICK_S, *versions)
         return message
+
+    def outage(self, shards: int, from_s: float | None = None) -> Incident:
+        """Return the incident ``x``, in which the first shards have stopped at some time, or else now."""
+        stop = Stop(round(1_000 * (from_s or self.now_s)), tuple(range(shards)))
+        return replace(opened("x", stopped=shards), headline=Headline(problems=(), stops=(stop,)))
 
     def title(self, *versions: Incident) -> str | None:
         message = self.tick(*versions)
@@ -207,8 +215,9 @@ class StakeTests(ScheduleCase):
 
     def test_a_notice_that_waits_for_a_lower_stake_has_the_newest_text(self) -> None:
         notice = Notice("x")
-        notice.update(replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),)), now_s=0)
-        notice.raise_outage_if_due(now_s=0)
+        first = replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),))
+        notice.update(first, now_s=0)
+        notice.follow(first, now_s=0, circumstances=Circumstances(now_ms=0))
         notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
         self.assertEqual((notice.stake.shards, notice.lines[0]), (12, "3 shards take no writes."))
         self.assertEqual(notice.advice, ["What to do: Start node 2."])
@@ -220,13 +229,20 @@ class StakeTests(ScheduleCase):
             at_risk = replace(opened("x"), impact=Impact(at_risk_now=2), headline=Headline(away_nodes=(2, 3)))
             self.assertEqual(self.kinds(30, at_risk), ["failure"])
             stopped = replace(opened("x", stopped=2), headline=Headline(away_nodes=still_away))
-            self.assertEqual(self.kinds(10, stopped), expected)
+            self.assertEqual(self.kinds(15, stopped), [])
+            self.assertEqual(self.kinds(5), expected)
 
-    def test_a_dip_of_the_verdicts_is_no_news_and_a_stop_after_a_short_recovery_only_if_it_is_long(self) -> None:
-        self.tick(opened("x", stopped=12))
-        self.assertEqual(self.kinds(2, opened("x")) + self.kinds(20, opened("x", stopped=12)), [])
-        self.assertEqual(self.kinds(4, opened("x")) + self.kinds(15, opened("x", stopped=12)), [])
-        self.assertEqual(self.kinds(3), ["failure"])
+    def test_a_stop_after_a_short_recovery_is_no_news(self) -> None:
+        self.tick(self.outage(12))
+        for pause_s in 2, 4, 9:
+            self.assertEqual(self.kinds(pause_s, opened("x")) + self.kinds(60, self.outage(12)), [])
+
+    def test_it_is_news_after_a_message_that_has_said_that_writes_work(self) -> None:
+        self.tick(self.outage(12))
+        self.now_s += 4 * HOUR_S
+        [reminder] = self.during(4, opened("x"))
+        self.assertNotIn("no writes", reminder.body)
+        self.assertEqual(self.kinds(1, self.outage(12)), ["failure"])
 
     def test_shards_that_are_only_unseen_are_not_back(self) -> None:
         self.tick(opened("x", stopped=12))
@@ -253,10 +269,10 @@ class StakeTests(ScheduleCase):
     def test_a_restart_loop_does_not_flood_and_does_not_hide_a_long_outage(self) -> None:
         messages = []
         for _ in range(100):
-            messages += self.during(5, opened("x", stopped=12)) + self.during(12, opened("x"))
+            messages += self.during(5, self.outage(12)) + self.during(12, opened("x"))
         # After the first return, writes have to work for 20 s.
         self.assertEqual([each.kind for each in messages], ["failure", "info", "failure"])
-        self.assertEqual(self.kinds(18, opened("x", stopped=12)), ["failure"])
+        self.assertEqual(self.kinds(18, self.outage(12)), ["failure"])
 
     def test_a_critical_incident_is_repeated_also_across_a_restart(self) -> None:
         self.tick(opened("x"))
@@ -316,7 +332,8 @@ OUTAGE = Impact(shards=4, stopped_now=4)
 
 
 def down(*nodes: int, away: tuple[int, ...] = ()) -> Incident:
-    return replace(opened("a"), impact=Impact(), headline=Headline(down_nodes=nodes, away_nodes=nodes + away))
+    problems = tuple(Outline(AWAY, node, "critical", from_ms=0) for node in nodes)
+    return replace(opened("a"), headline=Headline(down_nodes=nodes, away_nodes=nodes + away, problems=problems))
 
 
 def at_risk(shards: int) -> Incident:
@@ -359,12 +376,37 @@ class StopAfterRiskTests(ScheduleCase):
             self.assertEqual(self.kinds(30, opened("x", stopped=6)), ["failure"])
             self.during(60, opened("x"))
 
-    def test_an_outage_in_a_record_without_this_fact_counts_as_told(self) -> None:
-        self.during(30)
-        stored = json.loads(record_of(self.schedule))
-        del stored["notices"]["x"]["outage"]["is_only_risk"]
-        self.start(opened("x", stopped=6), stored=json.dumps(stored).encode())
-        self.assertEqual(self.kinds(30), [])
+
+class FurtherShardTests(ScheduleCase):
+    """The first page is about eight shards."""
+
+    receiver = "pager"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.first_s = self.now_s
+        self.during(30, self.outage(8))
+
+    def test_they_ring_once_if_they_stay_stopped_and_then_only_when_they_have_doubled(self) -> None:
+        self.assertEqual(self.kinds(10, self.outage(9)) + self.kinds(30, self.outage(8)), [])
+        kinds = [self.kinds(20, self.outage(shards)) for shards in (9, 10, 17, 18)]
+        self.assertEqual(kinds, [["failure"], [], [], ["failure"]])
+
+    def test_they_ring_again_after_another_fault_even_a_minor_one(self) -> None:
+        self.during(20, self.outage(9))
+        further = self.outage(10)
+        partition = Outline(MINOR, 5, "warning", from_ms=0)
+        further = replace(further, headline=replace(further.headline, problems=(partition,)))
+        self.assertEqual(self.kinds(20, further), ["failure"])
+
+    def test_those_that_had_stopped_before_the_page_do_not_ring(self) -> None:
+        self.assertEqual(self.kinds(60, self.outage(100, from_s=self.first_s)), [])
+
+    def test_they_leave_the_quota_for_new_faults(self) -> None:
+        for doublings in range(1, 13):
+            self.during(5, opened("x", stopped=8 << doublings))
+        for node in 3, 4, 5:
+            self.assertIsNotNone(self.tick(replace(down(node), id=f"{node}", impact=OUTAGE)))
 
 
 class DeathTests(ScheduleCase):
@@ -403,7 +445,7 @@ class DeathTests(ScheduleCase):
 
     def test_a_silenced_node_pages_when_its_silence_ends(self) -> None:
         self.during(5, down(1))
-        self.situation = Situation(silenced_nodes=frozenset({2}))
+        self.situation = Situation(silenced=Silenced(nodes=frozenset({2})))
         self.assertEqual(self.kinds(30, down(1, 2)), [])
         self.situation = Situation()
         self.assertEqual(self.kinds(5), ["failure"])
@@ -573,12 +615,12 @@ class LostDataTests(ScheduleCase):
         self.message(with_loss(opened("x")))
         self.assertEqual(self.requests(with_loss(ended("x"))), [("mine", True)])
 
-    def test_another_incident_in_that_alert_does_not_close_it(self) -> None:
+    def test_another_incident_at_the_same_time_gets_its_own_alert(self) -> None:
         for names in "xy", "yx":
             self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True)], b"", [], self.now_s)
-            self.message(with_loss(opened("x")), opened("y"))
+            _, other = self.during(1, with_loss(opened("x")), opened("y"))
             ends = {"x": with_loss(ended("x")), "y": ended("y")}
-            self.assertEqual([self.requests(ends[name]) for name in names], [[], []])
+            self.assertEqual({name: self.requests(ends[name]) for name in names}, {"x": [], "y": [(other.alert, True)]})
 
     def test_it_is_not_the_oldest_alert_that_a_long_incident_closes(self) -> None:
         alert = self.message(with_loss(opened("x"))).alert
@@ -598,7 +640,7 @@ class LostDataTests(ScheduleCase):
 
     def test_a_loss_within_a_silence_is_reported_at_its_end(self) -> None:
         for self.receiver in "pager", "chat":
-            self.situation = Situation(is_silenced=True)
+            self.situation = Situation(silenced=Silenced(is_cluster=True))
             self.start()
             last = replace(with_loss(ended("x")), rest="Writes may be lost.")
             self.assertEqual(self.requests(with_loss(opened("x"))) + self.requests(last), [])
@@ -613,7 +655,7 @@ class LostDataTests(ScheduleCase):
 
     def test_a_loss_that_has_ended_in_a_silence_shares_no_message(self) -> None:
         for self.receiver in "pager", "chat":
-            self.situation = Situation(is_silenced=True)
+            self.situation = Situation(silenced=Silenced(is_cluster=True))
             self.start()
             last = replace(with_loss(ended("x")), rest="Writes may be lost.")
             self.assertEqual(self.requests(with_loss(opened("x"))) + self.requests(last, opened("y", stopped=3)), [])
@@ -642,17 +684,10 @@ class LostDataTests(ScheduleCase):
         self.assertEqual(self.during(10, self.overdue("second")), [])
         self.assertEqual(self.kinds(1, with_loss(opened("x"))), ["failure"])
 
-    def test_a_record_that_does_not_name_that_alert_keeps_the_newest(self) -> None:
-        older, _ = [self.message(each).alert for each in (opened("x"), with_loss(opened("x")))]
-        stored = json.loads(record_of(self.schedule))
-        del stored["notices"]["x"]["knowledge"]["pager"]["loss_alerts"]
-        self.start(with_loss(ended("x")), stored=json.dumps(stored).encode())
-        self.assertEqual(self.requests(), [(older, True)])
-
 
 class SilenceTests(ScheduleCase):
     def test_what_still_lasts_is_sent_when_a_silence_ends(self) -> None:
-        self.situation = Situation(is_silenced=True)
+        self.situation = Situation(silenced=Silenced(is_cluster=True))
         self.assertEqual(self.during(60, opened("x", stopped=12), opened("y"), ended("y")), [])
         self.situation = Situation()
         [message] = self.during(60)
@@ -660,7 +695,7 @@ class SilenceTests(ScheduleCase):
         self.assertNotIn("more:", message.body)
 
     def test_a_problem_that_was_over_in_time_wakes_nobody(self) -> None:
-        self.situation = Situation(is_silenced=True)
+        self.situation = Situation(silenced=Silenced(is_cluster=True))
         self.during(10, opened("x"), recovered("x"))
         self.situation = Situation()
         self.assertEqual(self.during(20) + self.during(10, ended("x")), [])
@@ -669,28 +704,28 @@ class SilenceTests(ScheduleCase):
         for self.receiver in ("chat", "pager"):
             self.setUp()
             self.tick(opened("x"))
-            self.situation = Situation(is_silenced=True)
+            self.situation = Situation(silenced=Silenced(is_cluster=True))
             self.assertTrue(self.message(ended("x")).closes_alert)
 
     def test_a_silence_for_nodes_covers_only_incidents_of_these_alone(self) -> None:
-        self.situation = Situation(silenced_nodes=frozenset({2}))
+        self.situation = Situation(silenced=Silenced(nodes=frozenset({2})))
         titles = [self.title(replace(opened(f"{nodes}"), nodes=nodes)) for nodes in ((2,), (2, 3), ())]
         self.assertEqual(titles, [None, "CRITICAL: (2, 3).", "CRITICAL: ()."])
 
     def test_a_silence_for_nodes_hides_no_harm_to_users(self) -> None:
         for impact in (Impact(stopped_now=1), Impact(at_risk_now=1), Impact(may_have_lost_data=True)):
             self.setUp()
-            self.situation = Situation(silenced_nodes=frozenset({2}))
+            self.situation = Situation(silenced=Silenced(nodes=frozenset({2})))
             self.assertIsNone(self.tick(opened("x")))
             self.assertEqual(self.message(replace(opened("x"), impact=impact)).kind, "failure")
 
     def test_a_silence_for_nodes_lets_through_that_writes_are_back(self) -> None:
-        self.situation = Situation(silenced_nodes=frozenset({2}))
+        self.situation = Situation(silenced=Silenced(nodes=frozenset({2})))
         self.tick(opened("x", stopped=1))
         self.assertEqual(self.kinds(20, opened("x")), ["info"])
 
     def test_a_silence_for_nodes_lets_through_the_reminders_of_an_outage(self) -> None:
-        self.situation = Situation(silenced_nodes=frozenset({2}))
+        self.situation = Situation(silenced=Silenced(nodes=frozenset({2})))
         self.tick(opened("x", stopped=1))
         self.now_s += 4 * HOUR_S
         [reminder] = self.during(60)

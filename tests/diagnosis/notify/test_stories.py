@@ -13,11 +13,12 @@ from tests.support.stories.outcome import Outcome
 from tests.support.stories.play import play
 from tests.support.stories.story import TAKEOVER_S, DaemonFault, Fault, Kind, OnCall, Silence, Span, Story
 from tests.support.stories.timeline import timeline
+from vizd.diagnosis.incidents.response.faults import SEVERITY
+from vizd.diagnosis.incidents.response.known import Known
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.text import sentences
 from vizd.diagnosis.notify import alerts
-from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.notice import Notice
-from vizd.diagnosis.notify.stake import Outage
 from vizd.diagnosis.verdicts.status import DEAD
 
 SEEDS = (2, 6, 7, 9, 13, 14, 15, 22, 43)
@@ -90,21 +91,25 @@ class PlantedFaultTests(SynchronousTestCase):
         self.assertEqual(self.broken(self.CRASH), set())
 
     def test_a_further_death_that_is_no_news(self) -> None:
-        self.patch(Notice, "_add_setback", lambda *_: None)
-        self.patch(Outage, "raise_stake_if_due", lambda *_: False)
+        follow = Known.follow
+        self.patch(Known, "follow", lambda *arguments: follow(*arguments) & {SEVERITY})
         story = story_of(Fault(Kind.CRASH, 10, {2: 100}), Fault(Kind.CRASH, 50, {3: 100}))
         self.assertIn(Promise.NO_LOST_PAGE, self.broken(story))
 
     def test_a_setback_without_a_failure(self) -> None:
         ticks = count()
-        self.patch(
-            Notice, "follow_nodes", lambda notice, _, now_s, __: next(ticks) == 30 and notice._add_setback(now_s)
-        )
+        follow = Notice.follow
+
+        def follow_forgetfully(notice: Notice, *arguments: object) -> None:
+            if next(ticks) == 30:
+                notice.known.faults = frozenset()
+            follow(notice, *arguments)
+
+        self.patch(Notice, "follow", follow_forgetfully)
         self.assertEqual(self.broken(self.CRASH), {Promise.NO_NEEDLESS_PAGE})
 
     def test_a_silence_that_covers_no_node(self) -> None:
-        self.patch(Situation, "are_all_silenced", lambda *_: False)
-        self.patch(Situation, "unsilenced", lambda _, nodes: set(nodes))
+        self.patch(Silenced, "by", lambda _: Silenced())
         self.assertEqual(self.broken(replace(self.CRASH, silences=(silence(5, 70, 2),))), {Promise.SILENT_WORK})
 
     def test_an_end_that_closes_nothing(self) -> None:

@@ -11,7 +11,7 @@ An *update* makes the versions of all incidents and of the summary together, so 
 agree. There is about one update a second.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from vizd.diagnosis.findings.fold import Insight
@@ -21,9 +21,11 @@ from vizd.diagnosis.incidents.history.store import IncidentStore
 from vizd.diagnosis.incidents.history.version_writer import Listener, VersionWriter
 from vizd.diagnosis.incidents.incident import Acknowledgement, Incident, Summary
 from vizd.diagnosis.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
+from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.tracker import ResponseTracker
 from vizd.diagnosis.incidents.text.affected import has_new_risks
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
+from vizd.diagnosis.incidents.text.faults import describe_faults
 from vizd.diagnosis.incidents.text.topics import HeldTopics
 from vizd.diagnosis.incidents.tracking.absences import Absences, current_links
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
@@ -346,6 +348,13 @@ class Incidents:
             return self._store.newest.get(incident_id)
         incident = self._descriptions.incident(record).as_of(self._time.now_ms)
         return replace(incident, observation=self._observer.observation(incident))
+
+    def describe_faults(self, incident_id: str, faults: Collection[Fault]) -> list[Incident]:
+        """Return a description of each kind of some faults of an incident, the worst first; none if it has ended."""
+        record = self._groups.records.get(incident_id)
+        if record is None:
+            return []
+        return list(describe_faults(record, self._descriptions.incident(record), faults, self._cluster))
 
     def open_id_of(self, incident_id: str) -> str | None:
         """Return the id of an open incident, or of the open one that it has joined; ``None`` if there is none."""

@@ -20,15 +20,15 @@ __all__ = [
     "Action",
     "Advice",
     "Change",
-    "CriticalProblem",
-    "CurrentProblem",
     "Effect",
     "Headline",
     "Impact",
     "Incident",
     "NodeVersion",
     "Observation",
+    "Outline",
     "Step",
+    "Stop",
     "Summary",
     "Unseen",
 ]
@@ -157,27 +157,25 @@ class Impact:
         return self.may_have_failed_writes and not (self.has_failed_writes or self.shards)
 
 
-class CriticalProblem(NamedTuple):
-    """What notifications need to know about a critical problem. ``Traits`` describes the two flags.
+class Outline(NamedTuple):
+    """What notifications need to know about a problem.
 
+    :ivar kind: that of its ``Fault``.
     :ivar node: the node that it is about; ``None`` if it is about a shard, or about the whole cluster.
+    :ivar from_ms: since when its condition has held without a break.
     """
 
-    node: int | None
-    is_forecast: bool
-    may_lose_data: bool
-
-
-class CurrentProblem(NamedTuple):
-    """What notifications need to know about a problem of any severity. ``Traits`` describes the two flags.
-
-    :ivar node: as in ``CriticalProblem``.
-    """
-
+    kind: str
     node: int | None
     severity: str
-    is_absence: bool = False
-    delays_engine: bool = False
+    from_ms: int
+
+
+class Stop(NamedTuple):
+    """Shards that have taken no writes since the same instant, or probably none."""
+
+    from_ms: int
+    shards: tuple[int, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,19 +195,21 @@ class Headline:
         shards without writes or at risk, or those of each side of a partition.
     :ivar about_writes: the sentence of the title or the rest that says which shards take no writes; empty if none does.
     :ivar is_recurring: writes keep stopping, so a recovery does not count yet.
-    :ivar stop_ms: the start of the longest stop that a shard has now; 0 if all take writes.
     :ivar sentences: the parts of ``Incident.rest``.
     :ivar down_nodes: the nodes that are dead, missing or displaced.
     :ivar away_nodes: these, and those that may turn out to be; ``None`` if an older daemon has stored the incident.
     :ivar cut_nodes: the nodes that ``clause`` is about, if all of them are partitioned.
     :ivar past_clause: replaces a held ``clause`` when one of ``cut_nodes`` is back.
     :ivar looping_nodes: the nodes that are in a restart loop, whether or not they run now.
-    :ivar critical_problems: those that last, without duplicates; ``None`` if an older daemon has stored the incident.
     :ivar is_end_unknown: the problems may have ended before ``ended_ms``, while the daemon did not run.
-    :ivar current_problems: as ``critical_problems``, but all whose condition holds now.
-    :ivar overdue_flushes: the keys of their problems, if no data is lost provided that these flushes finish.
-    :ivar newest_stop_ms: when the last of these shards came into trouble.
-    :ivar worst_problem: the newest one of the highest severity, also if it is over.
+    :ivar problems: those whose condition holds now, one for each kind, node and severity; ``None`` if an older daemon
+        has stored the incident.
+    :ivar worst: the newest problem of the highest severity, also if it is over.
+    :ivar losses: the kind and the node of each ``Fault`` that may have lost data, also if its problem is over.
+    :ivar overdue_flushes: the keys of their problems, if no flush has lost data provided that these finish.
+    :ivar stops: the shards that take no writes or are at risk, the newest stop first; at most ``MAX_NUMBERS``.
+    :ivar failed_disks: the disks under these shards whose probes fail, even if they are no problems yet.
+    :ivar recurring_shards: those whose writes keep stopping; at most ``MAX_NUMBERS``.
     """
 
     clause: str = ""
@@ -224,19 +224,20 @@ class Headline:
     totals: tuple[str, ...] = ()
     about_writes: str = ""
     is_recurring: bool = False
-    stop_ms: int = 0
     sentences: tuple[str, ...] = ()
     down_nodes: tuple[int, ...] = ()
     away_nodes: tuple[int, ...] | None = None
     cut_nodes: tuple[int, ...] = ()
     past_clause: str = ""
     looping_nodes: tuple[int, ...] = ()
-    critical_problems: tuple[CriticalProblem, ...] | None = None
     is_end_unknown: bool = False
-    current_problems: tuple[CurrentProblem, ...] | None = None
+    problems: tuple[Outline, ...] | None = None
+    worst: Outline | None = None
+    losses: tuple[tuple[str, int | None], ...] = ()
     overdue_flushes: tuple[str, ...] = ()
-    newest_stop_ms: int = 0
-    worst_problem: CurrentProblem | None = None
+    stops: tuple[Stop, ...] = ()
+    failed_disks: tuple[Outline, ...] = ()
+    recurring_shards: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,11 +4,11 @@ These modules decide what is sent, and when. They have no clock and no I/O.
 
 - ``schedule`` follows the incidents. ``inputs`` defines what else it needs to know.
 - ``schedules`` has one schedule for each severity of the receivers. ``moves`` takes a receiver from one to another.
-- ``notice`` keeps the text about one incident, and ``stake`` how bad the incident is. ``relapse`` detects
-  that it is critical again after a long calm. ``basis`` says which log and which rules have found it.
-  ``planned_work`` decides whether silences for nodes cover it, and ``slow_flushes`` whether an overdue flush counts.
+- ``notice`` keeps the text about one incident, and ``stake`` what a receiver has to know of it. ``Known``, in
+  ``vizd.diagnosis.incidents.response``, decides what is news. ``basis`` says which log and which rules have found it.
 - ``outbox`` compares this with what one receiver has confirmed, and ``message`` puts the difference into words.
-  ``routing`` has its facts for programs. ``alerts`` chooses the keys of alerts, and closes those of a pager.
+  ``focus`` puts new faults first, and ``routing`` has the facts for programs.
+  ``alerts`` chooses the keys of alerts, and closes those of a pager.
 - ``groups`` gives the recipients of one receiver several outboxes while some of them fail. ``audience`` names them.
 - ``pace`` limits the number of messages to a receiver.
 
@@ -17,7 +17,7 @@ These modules send the messages.
 - ``service`` is the Twisted service. ``dispatcher`` runs a schedule for it, with the incidents of ``sources``.
 - ``transport`` takes the messages of the dispatchers, and counts the results.
 - ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
-  ``state_v1`` converts its first format.
+  ``state_v1`` and ``state_v2`` convert the records of earlier releases.
 - ``receivers`` and ``plugins`` send one message with Apprise.
 - ``receivers_file`` reads their URLs. ``receivers_line`` splits a line of it, and ``line_checks`` finds its mistakes.
 - ``attempt`` and ``connection_errors`` find out why a message has failed.

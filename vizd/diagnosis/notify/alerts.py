@@ -38,13 +38,15 @@ class Alerts:
     def _knowledge(self, notice: Notice) -> Knowledge:
         return notice.known_by(self._key)
 
-    def choose(self, notice: Notice, cluster_name: str | None, *, is_bad: bool) -> str:
-        """Return the key of the alert for a message that describes this notice."""
+    def choose(self, notice: Notice, cluster_name: str | None, *, is_new: bool) -> str:
+        """Return the key of the alert for a message about this notice.
+
+        :param is_new: it has bad news that no earlier attempt has had.
+        """
         if self._receiver.fixed_alert:
             return self._receiver.fixed_alert
-        if self._needs_new(notice, is_bad=is_bad):
-            return notice.alert_key(cluster_name)
-        return self._knowledge(notice).alerts[-1]
+        alerts = self._knowledge(notice).alerts
+        return notice.alert_key(cluster_name, taken=alerts) if self._needs_new(notice, is_bad=is_new) else alerts[-1]
 
     def _needs_new(self, notice: Notice, *, is_bad: bool) -> bool:
         alerts = self._knowledge(notice).alerts
@@ -72,7 +74,7 @@ class Alerts:
         """Return whether the end of a notice is worth any request."""
         knowledge = self._knowledge(notice)
         # An incident that was over within a silence is never sent, unless its loss of data remains.
-        return knowledge.attempted != NOTHING or not knowledge.is_muted or notice.may_have_lost_data
+        return knowledge.attempted != NOTHING or not knowledge.is_muted or notice.has_ended_with_loss
 
     def has_missed_loss(self, notice: Notice) -> bool:
         """Return whether an incident with lost data has ended before it could ring, and may ring now."""
@@ -114,10 +116,13 @@ class _PagerAlerts(Alerts):
     def record_attempt(self, notice: Notice, alert: str, *, is_bad: bool) -> None:
         super().record_attempt(notice, alert, is_bad=is_bad)
         knowledge = self._knowledge(notice)
-        reports_loss = notice.may_have_lost_data and not knowledge.confirmed.may_have_lost_data
-        if reports_loss and self._leaves_loss_open and knowledge.loss_alerts != [alert]:
+        losses = notice.stake.losses
+        new_losses = losses - knowledge.confirmed.reports
+        if new_losses and self._leaves_loss_open:
             # An earlier attempt may not have arrived, so this one counts.
-            knowledge.loss_alerts = [alert]
+            earlier = {key: (each & losses) - new_losses for key, each in knowledge.losses_by_alert.items()}
+            earlier[alert] = new_losses | earlier.get(alert, frozenset())
+            knowledge.losses_by_alert = {key: each for key, each in earlier.items() if each}
             self._on_change()
 
     def _add(self, knowledge: Knowledge, alert: str) -> None:
@@ -133,14 +138,13 @@ class _PagerAlerts(Alerts):
 
     def needs_end(self, notice: Notice) -> bool:
         awaits_unknown = notice.is_lost and bool(self._knowledge(notice).alerts)
-        return awaits_unknown or bool(self.to_close(notice)) or self._has_untold_loss(notice)
+        return awaits_unknown or bool(self.to_close(notice)) or self._has_unknown_loss(notice)
 
     def has_missed_loss(self, notice: Notice) -> bool:
-        return self._has_untold_loss(notice) and not self._knowledge(notice).is_muted
+        return self._has_unknown_loss(notice) and not self._knowledge(notice).is_muted
 
-    def _has_untold_loss(self, notice: Notice) -> bool:
-        has_ended_with_loss = notice.level == ENDED and notice.may_have_lost_data
-        return has_ended_with_loss and not self._knowledge(notice).confirmed.may_have_lost_data
+    def _has_unknown_loss(self, notice: Notice) -> bool:
+        return notice.has_ended_with_loss and notice.stake.has_loss_beyond(self._knowledge(notice).confirmed)
 
     def mentions_open_loss(self, *, has_pager: bool) -> bool:
         return self._leaves_loss_open
@@ -191,10 +195,8 @@ class _PagerAlerts(Alerts):
     def _about_loss(self, notice: Notice) -> list[str]:
         """Return the alerts of a notice that only a person may resolve; none if the loss is disproved."""
         knowledge = self._knowledge(notice)
-        if not (self._leaves_loss_open and notice.may_have_lost_data and knowledge.attempted.may_have_lost_data):
-            return []
-        # A stored notice may lack ``loss_alerts``. Its newest alert also says that writes may be lost.
-        return [alert for alert in knowledge.alerts if alert in knowledge.loss_alerts] or knowledge.alerts[-1:]
+        losses = notice.stake.losses
+        return [alert for alert in knowledge.alerts if losses & knowledge.losses_by_alert.get(alert, frozenset())]
 
 
 def create_alerts(

@@ -139,7 +139,7 @@ class RecipientGroups:
             self._on_change()
 
     def _know_the_same(self, one: Knowledge, other: Knowledge) -> bool:
-        have_same_alerts = (one.alerts, one.loss_alerts) == (other.alerts, other.loss_alerts)
+        have_same_alerts = (one.alerts, one.losses_by_alert) == (other.alerts, other.losses_by_alert)
         have_same_stakes = (one.confirmed, one.attempted) == (other.confirmed, other.attempted)
         know_same_acknowledgement = one.acknowledged_ms == other.acknowledged_ms
         return have_same_stakes and know_same_acknowledgement and (have_same_alerts or not self._receiver.is_pager)

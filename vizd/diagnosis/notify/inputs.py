@@ -1,8 +1,11 @@
 """What notifications depend on beside the incidents: the options of the daemon, and the situation at each tick."""
 
-from collections.abc import Callable, Collection, Iterable
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field
 
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.response.faults import Fault
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.stake import level_of
 
@@ -38,11 +41,12 @@ class Situation:
     :ivar count_unrecovered: returns how many of some shards are not known to take writes.
     :ivar find_troubled: returns the shards of some nodes that take no writes or are at risk.
     :ivar count_threatened: returns how many shards take no writes, or may soon turn out to take none.
+    :ivar describe_faults: see ``Incidents.describe_faults``.
     :ivar failing_nodes: the nodes on which writes fail, whichever shards these are for.
     :ivar log_ms: the time of the log; 0 if it is not known.
     :ivar log_seq: the newest window of the log that the daemon has read.
-    :ivar is_silenced: an operator has silenced the whole cluster.
-    :ivar silenced_nodes: the nodes that operators have silenced.
+    :ivar pause_ms: when the daemon's last pause began and ended, by the time of the log.
+    :ivar has_just_resumed: the daemon has started so recently that nodes may not have reconnected yet.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
     :ivar is_in_doubt: there is no evidence that all is well, so the end of an incident is not sent as a ``success``.
     :ivar open_elsewhere: the severity of each open incident of the daemon's other dispatcher. It has one for the
@@ -52,11 +56,13 @@ class Situation:
     count_unrecovered: Callable[[Collection[int]], int] = lambda shards: 0
     find_troubled: Callable[[Collection[int]], set[int]] = lambda nodes: set()
     count_threatened: Callable[[], int] = lambda: 0
+    describe_faults: Callable[[str, Collection[Fault]], Sequence[Incident]] = lambda incident_id, faults: ()
     failing_nodes: frozenset[int] = frozenset()
     log_ms: int = 0
     log_seq: int = 0
-    is_silenced: bool = False
-    silenced_nodes: frozenset[int] = frozenset()
+    pause_ms: tuple[int, int] = (0, 0)
+    has_just_resumed: bool = False
+    silenced: Silenced = field(default_factory=Silenced)
     caveat: str = ""
     is_in_doubt: bool = False
     open_elsewhere: Collection[str] = ()
@@ -64,11 +70,3 @@ class Situation:
     def count_open_elsewhere(self, least_severity: str) -> int:
         """Return how many incidents of ``open_elsewhere`` have this severity or a higher one."""
         return sum(level_of(severity) >= level_of(least_severity) for severity in self.open_elsewhere)
-
-    def are_all_silenced(self, nodes: Collection[int]) -> bool:
-        """Return whether the silences for nodes cover an incident with these nodes. They cover none without nodes."""
-        return bool(nodes) and self.silenced_nodes.issuperset(nodes)
-
-    def unsilenced(self, nodes: Iterable[int]) -> set[int]:
-        """Return those of some nodes that no silence covers."""
-        return set() if self.is_silenced else set(nodes) - self.silenced_nodes

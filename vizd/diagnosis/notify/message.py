@@ -116,9 +116,11 @@ def compose(
         title = f"{cluster_name}: {title}"
     title = _shortened(_plain(title), _MAX_TITLE_CHARACTERS)
 
-    about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and _has_ended_with_loss(first) else ""
+    about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and first.has_ended_with_loss else ""
     change = _change(first, first_news, is_loss_disproved)
-    lines = [line for line in (caveat, change, about_alert, *first.lines, *first.advice) if line]
+    text_lines = " ".join(first.lines)
+    further = [f"Also: {sentence}" for sentence in first.further_faults if sentence not in text_lines]
+    lines = [line for line in (caveat, change, about_alert, *first.lines, *further, *first.advice) if line]
     lines += _lines_about_others(others, news, still_open, names_ids=names_ids, leaves_loss_open=leaves_loss_open)
     incident_id = first.incident_id if names_ids else None
     link = link_of(first, public_url)
@@ -194,10 +196,6 @@ def _default_news(notice: Notice) -> News:
     return News.END if notice.level == ENDED else News.NEW
 
 
-def _has_ended_with_loss(notice: Notice) -> bool:
-    return notice.level == ENDED and notice.may_have_lost_data
-
-
 def _headline(notice: Notice, news: News) -> str:
     if news is News.END:
         label = "UNKNOWN" if notice.is_lost else "ENDED"
@@ -219,7 +217,7 @@ def _change(notice: Notice, news: News, is_loss_disproved: bool) -> str:
         return "Reminder: this incident is still open."
     if news is News.BETTER and is_loss_disproved:
         return "No writes are lost after all. The incident is still open."
-    if news is News.BETTER and notice.outage.shards:
+    if news is News.BETTER and notice.stake.shards:
         return "Fewer shards are affected."
     if news is News.BETTER:
         recovery = "Writes are no longer at risk." if notice.is_only_possible else "Writes are back."
@@ -237,9 +235,10 @@ def _lines_about_others(
         for notice in others[:_MAX_LISTED]:
             headline = _shortened(_headline(notice, news[notice.id]), _MAX_LISTED_CHARACTERS)
             lines.append(f"{headline} ({notice.incident_id})" if names_ids else headline)
+            lines += notice.further_faults
         if len(others) > _MAX_LISTED:
             lines.append("...")
-        if leaves_loss_open and any(map(_has_ended_with_loss, others)):
+        if leaves_loss_open and any(notice.has_ended_with_loss for notice in others):
             lines.append(_LOSS_ALERT_STAYS)
     if still_open:
         lines += ["", inflected(f"{still_open:,} other [incident is|incidents are] still open.", still_open)]

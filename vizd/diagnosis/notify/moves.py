@@ -5,10 +5,11 @@ from copy import deepcopy
 
 import msgspec
 
+from vizd.diagnosis.incidents.response.faults import ANY_LOSS
 from vizd.diagnosis.notify.notice import Knowledge, Notice
 from vizd.diagnosis.notify.outbox import has_reached
 from vizd.diagnosis.notify.pace import Pace
-from vizd.diagnosis.notify.stake import ENDED, NOTHING, Stake
+from vizd.diagnosis.notify.stake import ENDED, NOTHING, Report, Stake
 from vizd.diagnosis.notify.state import Addressee, State, adopt_alerts, receiver_key_of
 
 __all__ = ["move_receivers"]
@@ -65,18 +66,26 @@ def _hand_over(knowledge: Knowledge, key: str, old: Notice, new: Notice) -> None
     """Give the knowledge about a notice to another notice about the same incident."""
     knowledge.confirmed = _translated(knowledge.confirmed, old.stake, new.stake)
     knowledge.attempted = _translated(knowledge.attempted, old.stake, new.stake)
+    for alert, losses in knowledge.losses_by_alert.items():
+        knowledge.losses_by_alert[alert] = _same_faults(losses, new.stake)
     # After two records were joined, both notices can have alerts of the receiver.
     knowledge.alerts = list(dict.fromkeys([*new.known_by(key).alerts, *knowledge.alerts]))
     new.knowledge[key] = knowledge
 
 
 def _translated(known: Stake, old: Stake, new: Stake) -> Stake:
-    """Return a stake from which the same news is due. Notices that began at different times can count differently."""
+    """Return a stake from which the same news is due. Notices that began at different times report differently."""
     if known == NOTHING:
         return NOTHING
-    if old.is_worse_than(known):
-        # One below the present stake makes the news due, and still says that the receiver knows the incident.
-        return known if new.is_worse_than(known) else Stake(level=new.level - 1)
-    if known == old or new.is_worse_than(known):
-        return new
-    return known
+    missed = {report.fault for report in old.reports - known.reports}
+    reports = {report for report in new.reports if report.fault not in missed}
+    # The receiver has yet to learn that these are disproved.
+    disproved = known.losses - old.reports
+    shards = new.shards if known.shards == old.shards else known.shards
+    return Stake(new.level if known.level == old.level else known.level, shards, disproved | reports)
+
+
+def _same_faults(reports: frozenset[Report], stake: Stake) -> frozenset[Report]:
+    """Return the reports of a stake about the faults of other reports."""
+    faults = {report.fault for report in reports}
+    return frozenset(each for each in stake.reports if each.fault in faults or ANY_LOSS in (each.fault, *faults))

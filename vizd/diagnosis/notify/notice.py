@@ -4,29 +4,26 @@ Such a ``Notice`` is stored, so it outlasts the incident in the log.
 """
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable
 from datetime import UTC, datetime
+from itertools import count
 
 import msgspec
 
-from vizd.diagnosis.incidents.incident import Acknowledgement, Impact, Incident
+from vizd.diagnosis.incidents.incident import Acknowledgement, Incident
+from vizd.diagnosis.incidents.response.faults import OUTAGE, Fault
+from vizd.diagnosis.incidents.response.known import Circumstances, Known
+from vizd.diagnosis.incidents.response.known_outage import outage_size
+from vizd.diagnosis.incidents.response.silenced import PlannedWork
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.notify.basis import Basis
-from vizd.diagnosis.notify.inputs import Situation
-from vizd.diagnosis.notify.planned_work import PlannedWork
-from vizd.diagnosis.notify.relapse import Danger, RelapseDetector
-from vizd.diagnosis.notify.slow_flushes import SlowFlushes
-from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, Outage, Stake, level_of
+from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, Report, Stake, level_of
 from vizd.diagnosis.verdicts.phrases import duration_text
 
-__all__ = ["Knowledge", "Notice"]
+__all__ = ["Knowledge", "Notice", "advice_lines"]
 
 _EARLIER_PROBLEM_MS = 30_000
 """An incident that is so much older than the problem in its title began with another problem."""
-_BACK_S = 60
-"""A node that fails again within this time of its return has the same fault."""
-_BACK_FROM_LOOP_S = 115
-"""The same in a restart loop. The end of a node that has worked for 2 minutes always pages."""
 _MAX_MERGED_IDS = 100
 """An incident that lasts for days can absorb further ones. So many of their ids are kept, which limits a message."""
 _ENDED_MARK = ".ended-"
@@ -39,7 +36,7 @@ class Knowledge(msgspec.Struct):
     :ivar confirmed: the stake in the last message that it has accepted, at ``confirmed_s``.
     :ivar attempted: the stake in the last message that was sent to it. It may have arrived without an answer.
     :ivar alerts: the keys of the alerts that may be open for the incident, the oldest first.
-    :ivar loss_alerts: the keys of the alerts that have first reported a possible loss of data.
+    :ivar losses_by_alert: the possible losses of data, by the key of the alert that has first reported them.
     :ivar is_muted: a silence holds back its messages.
     :ivar is_sending: the message with ``attempted`` is on its way.
     :ivar acknowledged_ms: the time of the newest acknowledgement that it knows.
@@ -52,7 +49,7 @@ class Knowledge(msgspec.Struct):
     alerts: list[str] = []
     is_muted: bool = False
     is_sending: bool = False
-    loss_alerts: list[str] = []
+    losses_by_alert: dict[str, frozenset[Report]] = {}
     acknowledged_ms: int = 0
     acknowledging_ms: int = 0
 
@@ -62,7 +59,8 @@ class Knowledge(msgspec.Struct):
         self.confirmed_s = max(self.confirmed_s, other.confirmed_s)
         self.attempted = self.attempted.merged_with(other.attempted, shared_shards)
         self.alerts = list(dict.fromkeys([*other.alerts, *self.alerts]))
-        self.loss_alerts = list(dict.fromkeys([*other.loss_alerts, *self.loss_alerts]))
+        for alert, losses in other.losses_by_alert.items():
+            self.losses_by_alert[alert] = losses | self.losses_by_alert.get(alert, frozenset())
         self.is_sending |= other.is_sending
         self.acknowledged_ms = max(self.acknowledged_ms, other.acknowledged_ms)
         self.acknowledging_ms = max(self.acknowledging_ms, other.acknowledging_ms)
@@ -74,7 +72,11 @@ class Notice(msgspec.Struct):
     :ivar level: its highest severity so far, as a result of ``level_of``; or ``ENDED``.
     :ivar lines: the part of a message that says what has happened.
     :ivar advice: the lines after these, which say what to do.
-    :ivar outage: its shards without writes, with the number that receivers are told.
+    :ivar further_faults: only in the copy that ``focused`` makes: sentences about new faults that the title lacks.
+    :ivar known: the faults and shards that its pages have covered.
+    :ivar reports: why these pages went out.
+    :ivar pages: how often it has had news. This gives each page its own alert.
+    :ivar shards_now: how many shards take no writes or are at risk, in the newest version of the incident.
     :ivar is_ending: its problems are over.
     :ivar is_lost: it has ended because the log does not have it any more.
     :ivar has_timed_out: it has ended without evidence of a recovery, as when a node was away for too long.
@@ -82,21 +84,12 @@ class Notice(msgspec.Struct):
     :ivar knowledge: that of each receiver, by its key.
     :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
     :ivar is_only_possible: see ``Impact``.
-    :ivar is_forecast: see ``Stake``.
-    :ivar setbacks: see ``Stake``.
-    :ivar reported_nodes: the nodes whose failure is no news, each with the time of its return, or ``None`` while it is
-        away. It is ``None`` itself until ``follow_nodes`` has seen the incident critical.
-    :ivar relapses: decides when a critical problem is news again.
     :ivar severity: the highest so far; ``None`` if a stored notice lacks it.
     :ivar merged_ids: the incidents with a notice that have become a part of this one, and so get no end of their own.
     :ivar basis: that of the last daemon that has found the incident; ``None`` if it is not known.
     :ivar found_seq: up to which window that daemon had read the log.
     :ivar planned_work: decides whether the silences for nodes cover it.
-    :ivar slow_flushes: decides whether an overdue flush counts for ``may_have_lost_data``.
     :ivar is_silenced: the whole cluster was silenced at the last tick, also if that was before a restart.
-    :ivar has_stall: the writes of one of its engines stall.
-    :ivar away_nodes: those of the newest version of the incident.
-    :ivar failed_nodes: these, and the nodes that have a critical problem or are on a side of a partition.
     :ivar acknowledgement: that of the newest version of the incident. It stops the reminders.
     """
 
@@ -106,8 +99,10 @@ class Notice(msgspec.Struct):
     lines: list[str] = []
     from_ms: int = 0
     nodes: tuple[int, ...] = ()
-    outage: Outage = msgspec.field(default_factory=Outage)
-    may_have_lost_data: bool = False
+    known: Known = msgspec.field(default_factory=Known)
+    reports: frozenset[Report] = frozenset()
+    pages: int = 0
+    shards_now: int = 0
     is_ending: bool = False
     is_lost: bool = False
     has_timed_out: bool = False
@@ -115,11 +110,8 @@ class Notice(msgspec.Struct):
     knowledge: dict[str, Knowledge] = {}
     held_s: float | None = None
     is_only_possible: bool = False
-    is_forecast: bool = False
     advice: list[str] = []
-    setbacks: int = msgspec.field(default=0, name="deaths")
-    reported_nodes: dict[int, float | None] | None = None
-    relapses: RelapseDetector = msgspec.field(default_factory=RelapseDetector)
+    further_faults: tuple[str, ...] = ()
     severity: str | None = None
     shards: tuple[int, ...] = ()
     to_ms: int | None = None
@@ -127,11 +119,7 @@ class Notice(msgspec.Struct):
     basis: Basis | None = None
     found_seq: int = 0
     planned_work: PlannedWork = msgspec.field(default_factory=PlannedWork)
-    slow_flushes: SlowFlushes = msgspec.field(default_factory=SlowFlushes)
     is_silenced: bool = False
-    has_stall: bool = False
-    away_nodes: frozenset[int] = frozenset()
-    failed_nodes: frozenset[int] = frozenset()
     acknowledgement: Acknowledgement | None = None
 
     @property
@@ -142,23 +130,21 @@ class Notice(msgspec.Struct):
     @property
     def stake(self) -> Stake:
         """What each receiver should know."""
-        shards = 0 if self.level == ENDED else self.outage.shards
-        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data, self.is_forecast, self.setbacks)
+        outage = self.known.outage
+        # A message in a pause says that writes work, before they count as back. Its receiver needs the next stop.
+        if outage.halved_ms is not None and not self.shards_now:
+            return Stake(self.level, 0, frozenset(report for report in self.reports if report.fault != OUTAGE))
+        return Stake(self.level, 0 if self.level == ENDED else outage.size, self.reports)
+
+    @property
+    def has_ended_with_loss(self) -> bool:
+        """Whether it has ended, and data may still be lost."""
+        return self.level == ENDED and bool(self.stake.losses)
 
     @property
     def has_recovered(self) -> bool:
         """Whether it has ended because its problems are known to be over. Lost data does not come back."""
-        return self.level == ENDED and not (self.is_lost or self.has_timed_out or self.may_have_lost_data)
-
-    @property
-    def has_paged(self) -> bool:
-        """Whether it was sent to a receiver as critical."""
-        return any(knowledge.attempted.level >= CRITICAL for knowledge in self.knowledge.values())
-
-    @property
-    def highest_danger(self) -> Danger:
-        """The worst that a critical incident has been so far."""
-        return Danger.FORECAST if self.is_forecast else Danger.HARM
+        return self.level == ENDED and not (self.is_lost or self.has_timed_out or self.has_ended_with_loss)
 
     def known_by(self, receiver_key: str) -> Knowledge:
         """Return what a receiver knows, as an object that the caller may change. The first call creates it."""
@@ -166,28 +152,16 @@ class Notice(msgspec.Struct):
             self.knowledge[receiver_key] = Knowledge()
         return self.knowledge[receiver_key]
 
-    def alert_key(self, cluster_name: str | None) -> str:
-        """Return the key of an alert for the present stake. Each daemon makes the same one."""
+    def alert_key(self, cluster_name: str | None, taken: Collection[str] = ()) -> str:
+        """Return the key of an alert for the newest page, but none of ``taken``. Each daemon makes the same one."""
         # ``ENDED`` is no severity, and has no key of its own. It gets that of the highest severity.
-        level = min(self.level, CRITICAL)
-        identity = [cluster_name, self.id, self.from_ms, level, self.outage.stops, self.may_have_lost_data]
-        # These are added only if they are set: a stored notice must give the key under which its alert is open.
-        if self.is_forecast:
-            identity.append("forecast")
-        if self.setbacks:
-            identity.append(self.setbacks)
-        digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
-        return f"norikv-vizd-{digest[:20]}"
+        identity = [cluster_name, self.id, self.from_ms, min(self.level, CRITICAL)]
+        digests = (hashlib.sha256(msgspec.json.encode([*identity, page])).hexdigest() for page in count(self.pages))
+        keys = (f"norikv-vizd-{digest[:20]}" for digest in digests)
+        return next(key for key in keys if key not in taken)
 
-    def update(self, incident: Incident, now_s: float, log_ms: int = 0) -> None:
-        """Process a new version of the incident. Then call ``raise_outage_if_due``.
-
-        :param log_ms: the time of the log at the last tick.
-        """
-        impact = incident.impact
-        # After a long calm, ``follow_relapse`` decides whether harm counts, because that depends on the silences.
-        if not self.relapses.awaits_relapse:
-            self._update_forecast(impact)
+    def update(self, incident: Incident, now_s: float) -> None:
+        """Process a new version of the incident."""
         if incident.open:
             self.level = max(self.level, level_of(incident.severity))
         else:
@@ -199,106 +173,42 @@ class Notice(msgspec.Struct):
         self.severity = max(self.severity or incident.severity, incident.severity, key=level_of)
         self.nodes = incident.nodes
         self.shards = incident.shards
-        self.follow_loss(incident, now_s)
-        self.is_only_possible = impact.is_only_possible
+        self.shards_now = outage_size(incident)
+        self.is_only_possible = incident.impact.is_only_possible
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
-        # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.
-        is_critical = incident.open and incident.severity == "critical"
-        shards = 0
-        if is_critical:
-            shards = impact.stopped_now + impact.at_risk_now
-        headline = incident.headline
-        lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
-        is_certain = impact.stopped_now > 0
-        self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring, is_certain=is_certain)
-        is_dated = bool(headline.newest_stop_ms and log_ms)
-        self.outage.newest_stop_s = now_s - (log_ms - headline.newest_stop_ms) / 1_000 if is_dated else None
-        problems = headline.current_problems or ()
-        self.has_stall = any(problem.delays_engine and problem.severity == "critical" for problem in problems)
-        self._follow_failures(incident)
         self.acknowledgement = incident.acknowledgement
         self.title = incident.title
         self.lines = [*_impact_lines(incident), _time_line(incident)]
-        self.advice = _advice_lines(incident)
+        self.advice = advice_lines(incident)
 
-    def raise_outage_if_due(self, now_s: float) -> bool:
-        """Return whether the stake has risen. It waits in a silence, so an outage that is over by then is no news."""
-        # A page that first names a node is worth a ring.
-        if self.has_paged and self.away_nodes.issubset(self.reported_nodes or ()):
-            self.outage.take_late_verdicts(now_s)
-        return not self.is_silenced and self.outage.raise_stake_if_due(now_s)
+    def follow(self, incident: Incident, now_s: float, circumstances: Circumstances) -> None:
+        """Process a tick. News starts a page, which covers all that goes wrong until ``held_s`` is reset."""
+        news = self.known.follow(incident, circumstances)
+        self._drop_ended_reports()
+        if news and self.held_s is None:
+            self.held_s = now_s
+            self.pages += 1
+        if self.held_s is not None:
+            self._add_reports(self.known.accept(incident, circumstances, news))
 
-    def _update_forecast(self, impact: Impact) -> None:
-        if self.is_forecast and not impact.is_forecast:
-            # This change of the stake reports the harm, so ``relapses`` must not report it again.
-            self.relapses.reported = Danger.HARM
-        # An incident that has done harm never becomes a forecast again. After a relapse, ``relapses`` takes this role.
-        may_be_forecast = self.is_forecast or self.level < CRITICAL
-        self.is_forecast = impact.is_forecast and may_be_forecast
+    def settle_losses(self, incident: Incident, now_ms: int) -> None:
+        """Process the last version. Its losses are reported now, whatever has kept them waiting."""
+        circumstances = Circumstances(now_ms)
+        losses = {fault for fault in self.known.follow(incident, circumstances) if fault.is_loss}
+        self._drop_ended_reports()
+        if losses:
+            self.pages += 1
+            self.known.faults |= losses
+            self._add_reports(losses)
 
-    def follow_loss(self, incident: Incident, now_s: float) -> None:
-        """Decide whether receivers have to know that writes may be lost."""
-        may_have_lost_data = incident.impact.may_have_lost_data
-        if self.may_have_lost_data and not may_have_lost_data:
-            is_told = any(knowledge.attempted.may_have_lost_data for knowledge in self.knowledge.values())
-            self.slow_flushes.is_known |= is_told
-        is_excused = self.slow_flushes.are_excused(incident.headline.overdue_flushes, now_s)
-        # A loss that counts already goes on counting while any flush is overdue.
-        self.may_have_lost_data = may_have_lost_data and (self.may_have_lost_data or not is_excused)
+    def _add_reports(self, faults: Collection[Fault]) -> None:
+        earlier = (report for report in self.reports if report.fault not in faults)
+        self.reports = frozenset([*earlier, *(Report(fault, f"{self.id} {self.pages}") for fault in faults)])
 
-    def follow_relapse(self, incident: Incident, now_s: float, situation: Situation) -> None:
-        """Raise the stake at a relapse. Call it before ``follow_nodes``, which notes the nodes in that message."""
-        if self.level != CRITICAL:
-            return
-        if self.relapses.follow(incident, now_s, situation, has_outage=self.outage.current > 0):
-            # ``update`` has left this out during the calm. Any later, it would cause a second message.
-            self.is_forecast = self.is_forecast and incident.impact.is_forecast
-            self._add_setback(now_s)
-
-    def follow_nodes(self, incident: Incident, now_s: float, situation: Situation) -> None:
-        """Raise the stake if a node is down that no message has named, unless an operator has silenced it."""
-        away = incident.headline.away_nodes
-        if away is None or self.level != CRITICAL:
-            return
-        looping = incident.headline.looping_nodes
-        named = situation.unsilenced((*away, *looping))
-        # The first critical message names these nodes. A stored notice may lack the list of them.
-        before = self.reported_nodes
-        if before is None:
-            before = dict.fromkeys(named | situation.unsilenced(_crashed_nodes(incident)))
-        returns_s = {node: None if node in away else back_s or now_s for node, back_s in before.items()}
-        reported = {}
-        for node, back_s in returns_s.items():
-            same_fault_s = _BACK_FROM_LOOP_S if node in looping else _BACK_S
-            if back_s is None or now_s - back_s < same_fault_s:
-                reported[node] = back_s
-        unreported = named - reported.keys()
-        if unreported.intersection(incident.headline.down_nodes):
-            self._add_setback(now_s)
-        # The next message names all that are away, so nodes that fail together page once.
-        if unreported and self.held_s is not None:
-            reported |= dict.fromkeys(unreported)
-        self.reported_nodes = reported
-
-    def _follow_failures(self, incident: Incident) -> None:
-        """Note whether a node has returned, and whether something has failed since."""
-        headline = incident.headline
-        away_nodes = frozenset(headline.away_nodes or ())
-        troubled_nodes = {problem.node for problem in headline.critical_problems or () if problem.node is not None}
-        failed_nodes = away_nodes.union(troubled_nodes, *incident.sides)
-        # A shard that stops for long although all nodes are back has a fault of its own.
-        if not away_nodes or failed_nodes - self.failed_nodes or away_nodes - self.away_nodes:
-            self.outage.is_mending = False
-        elif self.away_nodes - away_nodes:
-            self.outage.is_mending = True
-        self.away_nodes = away_nodes
-        self.failed_nodes = failed_nodes
-
-    def _add_setback(self, now_s: float) -> None:
-        self.setbacks += 1
-        self.held_s = self.held_s or now_s
-        # This message also reports the stop that lasts, which must not page again when it has become long.
-        self.outage.reported_s = now_s
+    def _drop_ended_reports(self) -> None:
+        """Keep a receiver that was down from being paged for a fault that is over."""
+        can_end = (report for report in self.reports if report.fault.is_of_node or report.fault.is_loss)
+        self.reports -= {report for report in can_end if not self.known.has(report.fault)}
 
     def end_as_lost(self, now_s: float) -> None:
         """End it, because the log does not have the incident any more."""
@@ -350,55 +260,15 @@ class Notice(msgspec.Struct):
 
     def include(self, part: Notice, shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
-        stake = self.stake.merged_with(part.stake, shared_shards)
-        # The problems of an incident that has not paged yet can be the relapse of one that has.
-        paged = [notice for notice in (self, part) if notice.has_paged]
-        self.relapses = _merged_relapses(paged)
-        outages = [notice.outage for notice in (self, part) if notice.outage.shards]
-        # The times of the stops continue from the larger outage.
-        if part.outage.shards > self.outage.shards:
-            self.outage = part.outage
-        self.outage.is_only_risk = all(outage.is_only_risk for outage in outages)
-        self.outage.paged_s = max((outage.paged_s for outage in outages), default=0)
-        # A stop that the page of either has reported must not page again when it has become long.
-        self.outage.reported_s = max(outage.reported_s for outage in (self.outage, *outages))
-        self.outage.shards = stake.shards
-        self.outage.stops = stake.stops
-        self.level = stake.level
-        self.may_have_lost_data = stake.may_have_lost_data
-        if self.relapses.awaits_relapse:
-            # As in ``update``, ``follow_relapse`` decides whether new harm counts.
-            self.is_forecast = all(notice.is_forecast for notice in paged)
-        else:
-            self.is_forecast = stake.is_forecast
-        self.setbacks = stake.setbacks
+        self.level = max(self.level, part.level)
+        self.known.include(part.known, shared_shards)
+        self.reports |= part.reports
+        self.pages += part.pages
+        self.shards_now = max(self.shards_now, part.shards_now)
         self.held_s = min((each.held_s for each in (self, part) if each.held_s is not None), default=None)
         self.planned_work.unplanned_nodes |= part.planned_work.unplanned_nodes
-        self.slow_flushes.is_known |= part.slow_flushes.is_known
-        if part.reported_nodes is not None:
-            self.reported_nodes = part.reported_nodes | (self.reported_nodes or {})
         for receiver_key, knowledge in part.knowledge.items():
             self.known_by(receiver_key).merge(knowledge, shared_shards)
-
-
-def _crashed_nodes(incident: Incident) -> list[int]:
-    """Return the node whose absence has made an incident critical, if any. It may be back already."""
-    problem = incident.headline.worst_problem
-    return [problem.node] if problem is not None and problem.is_absence and problem.node is not None else []
-
-
-def _merged_relapses(paged: Sequence[Notice]) -> RelapseDetector:
-    """Return the detector for incidents that become one, from those of them that have paged."""
-    if not paged:
-        return RelapseDetector()
-    calms_s = [notice.relapses.calm_since_s for notice in paged if notice.relapses.calm_since_s is not None]
-    calm_since_s = max(calms_s) if len(calms_s) == len(paged) else None
-    if all(notice.relapses.reported is Danger.HARM for notice in paged):
-        return RelapseDetector(calm_since_s)
-    # If one has done harm before its calm, the merged stake is no forecast. The detector then has to notice it when
-    # the forecast of the other one comes true.
-    reported = max(min(notice.relapses.reported, notice.highest_danger) for notice in paged)
-    return RelapseDetector(calm_since_s, reported)
 
 
 def _impact_lines(incident: Incident) -> list[str]:
@@ -420,7 +290,7 @@ def _impact_lines(incident: Incident) -> list[str]:
     return lines
 
 
-def _advice_lines(incident: Incident) -> list[str]:
+def advice_lines(incident: Incident) -> list[str]:
     """Return the most urgent advice, and its command if it has one."""
     if not incident.advice:
         return []

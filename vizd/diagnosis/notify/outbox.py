@@ -8,7 +8,9 @@ becomes one message.
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
+from vizd.diagnosis.incidents.response.faults import GROWTH
 from vizd.diagnosis.notify.alerts import create_alerts
+from vizd.diagnosis.notify.focus import focused
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message, News, compose
 from vizd.diagnosis.notify.notice import Knowledge, Notice
@@ -45,20 +47,26 @@ class _Due(NamedTuple):
         return self.news.is_bad or self.is_missed_loss
 
     @property
-    def is_untold_end_of_loss(self) -> bool:
-        """Whether the incident has ended with lost data, and the receiver knows nothing of that loss."""
-        is_untold = self.notice.may_have_lost_data and not self.knowledge.confirmed.may_have_lost_data
-        return is_untold and self.news is News.END
+    def has_unknown_loss(self) -> bool:
+        return self.notice.stake.has_loss_beyond(self.knowledge.confirmed)
+
+    @property
+    def is_new(self) -> bool:
+        """Whether it is bad news that no earlier attempt has had."""
+        stake = self.notice.stake
+        attempted = self.knowledge.attempted
+        return self.is_bad and (stake.is_beyond(attempted) or stake.has_loss_beyond(attempted))
 
     @property
     def urgency(self) -> Urgency:
-        if self.is_untold_end_of_loss:
+        if self.has_unknown_loss:
             return Urgency.OUTAGE
-        if not self.news.is_bad or self.notice.level != CRITICAL:
+        stake = self.notice.stake
+        faults = stake.faults_beyond(self.knowledge.confirmed)
+        # Shards that stop one by one must leave the reserves to new faults.
+        if not self.news.is_bad or stake.level != CRITICAL or faults == {GROWTH}:
             return Urgency.ANY
-        if self.notice.stake.harms_users_more_than(self.knowledge.confirmed):
-            return Urgency.OUTAGE
-        return Urgency.CRITICAL
+        return Urgency.OUTAGE if stake.shards else Urgency.CRITICAL
 
     def rank(self) -> tuple[int, bool, bool, int, News]:
         """Return the sort key within a message: by urgency; then bad news first and ends last; then by level."""
@@ -115,13 +123,13 @@ class Outbox:
         knowledge = self._knowledge(notice)
         stake = notice.stake
         known = knowledge.confirmed
-        is_outage = stake.shards > 0 or known.shards > 0 or stake.stops > known.stops
-        concerns_users = is_outage or stake.may_have_lost_data
-        is_planned = situation.are_all_silenced(notice.nodes) or notice.planned_work.is_silenced(situation)
-        # Problems that were over when a silence ended must not wake anybody while their incident waits to end.
-        is_over = notice.is_ending or not notice.planned_work.troubled_nodes
-        was_over_within_silence = knowledge.is_muted and is_over
-        is_muted = situation.is_silenced or ((is_planned or was_over_within_silence) and not concerns_users)
+        is_muted = notice.planned_work.mutes(
+            notice.nodes,
+            situation.silenced,
+            was_muted=knowledge.is_muted,
+            is_ending=notice.is_ending,
+            concerns_users=bool(stake.shards or known.shards or stake.has_outage_beyond(known) or stake.losses),
+        )
         if is_muted != knowledge.is_muted:
             knowledge.is_muted = is_muted
             self._on_change()
@@ -170,26 +178,35 @@ class Outbox:
 
     def _take_news(self, now_s: float, situation: Situation) -> Message | None:
         """Return one message with all that the receiver has to learn, if its pace allows one."""
-        all_due = self._skip_improvements(self._find_due(now_s))
+        all_due = self._skip_improvements(self._find_due(now_s, situation))
         if not all_due:
             return None
         # The message describes the first one, and only lists the others.
         first = all_due[0]
         # A line in that list would hide a loss. And the alert about it stays open, so no other incident may share it.
-        all_due = [due for due in all_due if due.is_untold_end_of_loss == first.is_untold_end_of_loss]
-        has_bad_news = any(due.notice.stake.is_worse_than(due.knowledge.attempted) for due in all_due)
+        all_due = [due for due in all_due if due.has_unknown_loss == first.has_unknown_loss]
+        has_bad_news = any(due.notice.stake.is_beyond(due.knowledge.attempted) for due in all_due)
         if not self._pace.try_acquire(now_s, first.urgency, has_bad_news=has_bad_news):
             return None
 
-        alert = self._alerts.choose(first.notice, self._settings.cluster_name, is_bad=first.is_bad)
+        # A retry keeps its key, unless it has gained news: the first attempt may have arrived.
+        newest = next((due for due in all_due if due.is_new), first)
+        alert = self._alerts.choose(newest.notice, self._settings.cluster_name, is_new=newest.is_new)
+        notices = [self._as_worded(due, situation) for due in all_due]
         for due in all_due:
             self._record_attempt(due, alert)
-        notices = [due.notice for due in all_due]
         news = {due.notice.id: due.news for due in all_due}
         message = self._compose(notices, situation, news)._replace(alert=alert)
         if first.is_missed_loss:
             return message._replace(kind="failure", closes_alert=False, is_update=False)
         return message
+
+    def _as_worded(self, due: _Due, situation: Situation) -> Notice:
+        """Return a notice whose text names the faults that the receiver does not know."""
+        faults = due.notice.stake.faults_beyond(due.knowledge.confirmed)
+        if not (due.news.is_bad and faults):
+            return due.notice
+        return focused(due.notice, situation.describe_faults(due.notice.id, faults), is_known=due.news is News.WORSE)
 
     def _skip_improvements(self, all_due: Sequence[_Due]) -> list[_Due]:
         """Count the good news that the receiver does not take as known, and return the other news."""
@@ -203,16 +220,16 @@ class Outbox:
                 remaining.append(due)
         return remaining
 
-    def _find_due(self, now_s: float) -> list[_Due]:
+    def _find_due(self, now_s: float, situation: Situation) -> list[_Due]:
         """Return the notices about which the receiver needs a message, the most important first."""
         all_due = []
         for notice in self._notices.values():
-            news = self._news(notice, now_s)
+            news = self._news(notice, now_s, situation)
             if news is not None:
                 all_due.append(_Due(notice, self._knowledge(notice), news, self._alerts.has_missed_loss(notice)))
         return sorted(all_due, key=_Due.rank)
 
-    def _news(self, notice: Notice, now_s: float) -> News | None:
+    def _news(self, notice: Notice, now_s: float, situation: Situation) -> News | None:
         """Return why the receiver needs a message about a notice; ``None`` if it needs none."""
         knowledge = self._knowledge(notice)
         known = knowledge.confirmed
@@ -226,10 +243,14 @@ class Outbox:
             return News.END if is_end_due else None
         if knowledge.is_muted or notice.held_s is not None:
             return None
-        if notice.stake.is_worse_than(known):
+        if notice.stake.is_beyond(known):
             return News.NEW if known == NOTHING else News.WORSE
+        # Until the nodes have reconnected, the text describes the time before the start. A caveat says so.
+        if situation.has_just_resumed and not situation.caveat:
+            return None
         # Good news that has waited for its quota can be outdated. The stake is then about to change again.
-        if notice.stake.is_news_after(known) and not notice.outage.has_halved and self._is_outage_counted(notice):
+        has_halved = notice.known.outage.has_halved(notice.shards_now)
+        if notice.stake.is_better_than(known) and not has_halved and self._is_outage_counted(notice):
             return News.BETTER
         repeat_s = self._settings.repeat_s
         is_still_critical = notice.level == CRITICAL and not notice.is_ending
@@ -261,7 +282,7 @@ class Outbox:
             names_ids=self._settings.names_ids,
             news=news,
             caveat=situation.caveat,
-            is_loss_disproved=self._knowledge(first).confirmed.may_have_lost_data and not first.may_have_lost_data,
+            is_loss_disproved=bool(self._knowledge(first).confirmed.losses) and not first.stake.losses,
             leaves_loss_open=self._alerts.mentions_open_loss(has_pager=self._has_pager()),
         )
         if message.kind == "success" and situation.is_in_doubt:

@@ -1,6 +1,6 @@
 """Follows the incidents, and keeps a notice about each until all receivers know its end.
 
-A ``Notice`` has the stake of an incident: its severity, the shards without writes, and whether data may be lost. The
+A ``Notice`` has the stake of an incident: its severity, the shards without writes, and its reported faults. The
 ``Outbox`` of each receiver compares this with what the receiver has confirmed, and makes a message of the difference.
 
 There is no clock and no I/O here. Times are seconds since the Unix epoch, of a clock that does not jump.
@@ -8,12 +8,13 @@ There is no clock and no I/O here. Times are seconds since the Unix epoch, of a 
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
-from copy import copy
+from dataclasses import replace
 from functools import partial
 
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.response.known import MAX_HOLD_MS, Circumstances, Known
 from vizd.diagnosis.notify.audience import NO_REFUSAL, Refusal
 from vizd.diagnosis.notify.groups import RecipientGroups
 from vizd.diagnosis.notify.inputs import Settings, Situation
@@ -27,8 +28,6 @@ __all__ = ["GIVE_UP_S", "Schedule"]
 
 GIVE_UP_S = 24 * 3_600
 """For how long the end of an incident is sent again if it fails. An open incident is tried for as long as it lasts."""
-_MAX_HOLD_S = 8
-"""Bad news waits at most this long for the verdicts about further shards."""
 _MAX_INCIDENTS = 1_000
 """So many notices are kept, and as many ids of ended incidents: twice ``IncidentStore.MAX_ENDED``."""
 
@@ -75,11 +74,10 @@ class Schedule:
         self._stored_ms = state.now_s * 1_000
         """When the previous sender stored the state."""
         self._has_caught_up = False
+        self._first_log_ms: int | None = None
         self._situation = Situation()
         self._versions: dict[str, Incident] = {}
         """The newest version of each open incident that has a notice."""
-        self._troubled: dict[str, set[int]] = {}
-        """The shards of the outage of each such incident. It lists a shard at risk only when that has a finding."""
         self.has_pager = False
         self._groups: dict[str, RecipientGroups] = {}
         self.set_receivers(receivers, incidents=())
@@ -87,10 +85,8 @@ class Schedule:
             if not stored and not incident.open:
                 state.ended[incident.id] = None
             self.observe(incident)
-        # This news has already waited for a sender.
-        for notice in state.notices.values():
-            if notice.held_s is not None:
-                self._release(notice)
+        self._inherited_ids = set(state.notices)
+        """Until the first tick, the notices whose news has already waited for a sender."""
 
     def set_receivers(self, receivers: Sequence[Addressee], incidents: Iterable[Incident]) -> None:
         """Continue with these receivers. Nothing changes for one that stays, even while it is sent a message.
@@ -174,7 +170,6 @@ class Schedule:
             self._update_notice(incident)
         if not incident.open:
             self._versions.pop(incident.id, None)
-            self._troubled.pop(incident.id, None)
             self._state.ended[incident.id] = None
             self._note_change()
         self._drop_excess()
@@ -218,17 +213,14 @@ class Schedule:
             self._note_change()
 
     def _update_notice(self, incident: Incident) -> None:
-        notice = self._state.notices.setdefault(
-            incident.id, Notice(incident.id, is_silenced=self._situation.is_silenced)
-        )
+        is_silenced = self._situation.silenced.is_cluster
+        notice = self._state.notices.setdefault(incident.id, Notice(incident.id, is_silenced=is_silenced))
         stake_before = notice.stake
-        details_before = _stored_details(notice)
-        notice.update(incident, self.now_s, self._situation.log_ms)
+        notice.update(incident, self.now_s)
         self._versions[incident.id] = incident
-        self._raise_outage_if_due(notice)
-        if notice.stake.is_worse_than(stake_before):
-            self._hold(notice)
-        if notice.stake != stake_before or _stored_details(notice) != details_before:
+        if not incident.open:
+            notice.settle_losses(incident, self._log_ms)
+        if notice.stake != stake_before:
             self._note_change()
 
     def _merge(self, part_id: str, whole_id: str) -> None:
@@ -238,15 +230,15 @@ class Schedule:
         if part is None:
             return
         self._forget_end(whole_id)
-        part_shards = self._shards_of(part_id)
         if whole_id in notices:
             # Both may have counted a shard. Their sum would then seem to fall, although no shard has recovered.
-            shared_shards = self._situation.count_unrecovered(part_shards & self._shards_of(whole_id))
+            shared_shards = self._situation.count_unrecovered(
+                self._shards_of(part) & self._shards_of(notices[whole_id])
+            )
             notices[whole_id].include(part, shared_shards)
         else:
             notices[whole_id] = msgspec.structs.replace(part, id=whole_id)
         notices[whole_id].add_merged_ids([*part.merged_ids, part_id])
-        self._troubled.setdefault(whole_id, set()).update(part_shards)
 
     def _drop_excess(self) -> None:
         """Keep within ``_MAX_INCIDENTS``. A notice about an open incident is dropped only if none has ended."""
@@ -265,7 +257,6 @@ class Schedule:
                 self.dropped[key] += 1
         del self._state.notices[notice.id]
         self._versions.pop(notice.id, None)
-        self._troubled.pop(notice.id, None)
         self._note_change()
 
     def finish_catch_up(self, incidents: Collection[Incident]) -> None:
@@ -305,30 +296,39 @@ class Schedule:
     def advance(self, now_s: float, situation: Situation) -> None:
         """Let time pass. Call it before ``take``."""
         self.now_s = now_s
+        if self._first_log_ms is None:
+            self._first_log_ms = situation.log_ms
+        # The log shows the daemon's pause only in the first window after it.
+        if 0 < situation.log_ms == self._first_log_ms:
+            situation = replace(situation, has_just_resumed=True)
         self._situation = situation
         for outbox in self._outboxes:
             outbox.release_shared_alerts()
-        for notice in list(self._state.notices.values()):
+        notices = list(self._state.notices.values())
+        all_known = [notice.known for notice in notices if notice.id in self._versions]
+        for notice in notices:
             self._note_silence(notice)
             if notice.id in self._versions:
                 self._note_basis(notice)
-                self._advance_planned_work(notice, self._versions[notice.id])
-                self._advance_loss(notice, self._versions[notice.id])
-                self._advance_outage(notice, self._versions[notice.id])
-                self._advance_relapse(notice, self._versions[notice.id])
-                self._advance_nodes(notice, self._versions[notice.id])
+                self._follow(notice, self._versions[notice.id], all_known)
             for outbox in self._outboxes:
                 outbox.update_muting(notice, situation)
             if notice.level == ENDED:
                 self._advance_end(notice)
         self._release_held()
+        self._inherited_ids.clear()
+
+    @property
+    def _log_ms(self) -> int:
+        """The time of the log. The alarms of the daemon itself have none, and use that of the schedule."""
+        return self._situation.log_ms or round(self.now_s * 1_000)
 
     def _note_silence(self, notice: Notice) -> None:
         # A loss of data waits for the end of a silence, however late that is.
-        if notice.is_silenced and notice.level == ENDED and notice.may_have_lost_data:
+        if notice.is_silenced and notice.has_ended_with_loss:
             notice.ended_s = self.now_s
-        if notice.is_silenced != self._situation.is_silenced:
-            notice.is_silenced = self._situation.is_silenced
+        if notice.is_silenced != self._situation.silenced.is_cluster:
+            notice.is_silenced = self._situation.silenced.is_cluster
             self._note_change()
 
     def _note_basis(self, notice: Notice) -> None:
@@ -338,109 +338,54 @@ class Schedule:
             notice.basis = self._settings.basis
             self._note_change()
 
-    def _hold(self, notice: Notice) -> None:
-        if notice.held_s is None:
-            notice.held_s = self.now_s
+    def _follow(self, notice: Notice, incident: Incident, all_known: Sequence[Known]) -> None:
+        """Let a notice find its news."""
+        situation = self._situation
+        before = _stored_details(notice)
+        notice.planned_work.follow(incident, self._settings.severity, situation.silenced)
+        # A daemon that takes over may still read an earlier time. What was wrong then is no news now.
+        is_behind = not self._has_caught_up and 0 < situation.log_ms < self._stored_ms
+        if not (is_behind and notice.known.severity == incident.severity and notice.held_s is None):
+            still_fail = not notice.shards_now and not situation.failing_nodes.isdisjoint(incident.nodes)
+            has_outage = notice.known.outage.size > 0
+            may_be_better = has_outage and self._is_outage_counted(notice) and not (still_fail or situation.caveat)
+            circumstances = Circumstances(
+                now_ms=self._log_ms,
+                silenced=situation.silenced,
+                count_unrecovered=situation.count_unrecovered,
+                may_be_better=may_be_better,
+                pause_ms=situation.pause_ms,
+                others=all_known,
+            )
+            notice.follow(incident, self.now_s, circumstances)
+        if _stored_details(notice) != before:
+            self._note_change()
 
     def _release_held(self) -> None:
         """Let bad news go out, unless the outage may be about to double. One failure must not page several times."""
         notices = self._state.notices.values()
         held = [(notice, notice.held_s) for notice in notices if notice.held_s is not None]
-        if not held or self._situation.is_silenced:
+        if not held or self._situation.silenced.is_cluster:
             return
-        counted = sum(notice.outage.current for notice in notices)
+        counted = sum(notice.shards_now for notice in notices)
         uncounted = self._situation.count_threatened() - counted
         for notice, held_s in held:
-            may_double = uncounted >= max(1, notice.outage.current)
-            # The text of the message has the present number.
-            notice.outage.shards = max(notice.outage.shards, notice.outage.current)
-            if not may_double or notice.may_have_lost_data or self.now_s - held_s >= _MAX_HOLD_S:
-                self._release(notice)
-
-    def _release(self, notice: Notice) -> None:
-        notice.held_s = None
-        notice.outage.note_page(self.now_s, is_about_stall=notice.has_stall)
-        self._note_change()
-
-    def _advance_planned_work(self, notice: Notice, incident: Incident) -> None:
-        before = notice.planned_work.unplanned_nodes
-        notice.planned_work.follow(incident, self._settings.severity, self._situation)
-        if notice.planned_work.unplanned_nodes != before:
-            self._note_change()
-
-    def _advance_loss(self, notice: Notice, incident: Incident) -> None:
-        was_counted = notice.may_have_lost_data
-        notice.follow_loss(incident, self.now_s)
-        if notice.may_have_lost_data != was_counted:
-            self._hold(notice)
-            self._note_change()
-
-    def _advance_outage(self, notice: Notice, incident: Incident) -> None:
-        """Change the stake of an outage that has waited long enough for it."""
-        outage = notice.outage
-        if not (outage.shards or outage.current):
-            return
-        still_fail = not outage.current and not self._situation.failing_nodes.isdisjoint(incident.nodes)
-        has_evidence = self._is_outage_counted(notice) and not still_fail and not self._situation.caveat
-        has_evidence = has_evidence and not incident.headline.is_recurring
-        # A further node may just have died, and the message that first names it must not be good news.
-        unreported = set(incident.headline.away_nodes or ()).difference(notice.reported_nodes or ())
-        has_evidence = has_evidence and not self._situation.unsilenced(unreported)
-        was_only_risk = outage.is_only_risk
-        is_worse = self._raise_outage_if_due(notice)
-        is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
-        if is_worse:
-            self._hold(notice)
-        if is_worse or is_better or outage.is_only_risk != was_only_risk:
-            self._note_change()
-
-    def _raise_outage_if_due(self, notice: Notice) -> bool:
-        """Return whether the stake has risen. An outage waits while the page of another incident stands for it."""
-        is_first_stop = notice.outage.current > 0 and not notice.outage.shards
-        # The first page of an incident goes out anyway, and has to count its shards.
-        is_quiet = notice.has_paged or notice.planned_work.is_silenced(self._situation)
-        if is_first_stop and is_quiet and any(self._tells_of(each, notice) for each in self._state.notices.values()):
-            return False
-        return notice.raise_outage_if_due(self.now_s)
-
-    def _tells_of(self, paged: Notice, notice: Notice) -> bool:
-        """Return whether the last page about one incident was about the shards that another one counts now."""
-        outage = notice.outage
-        if paged.stake.shards < outage.current or not paged.has_paged or not outage.precedes_page(paged.outage):
-            return False
-        return self._situation.find_troubled(notice.nodes) <= self._shards_of(paged.id)
+            may_double = uncounted >= max(1, notice.shards_now)
+            has_waited = self.now_s - held_s >= MAX_HOLD_MS / 1_000 or notice.id in self._inherited_ids
+            if has_waited or not may_double or notice.stake.losses:
+                notice.held_s = None
+                self._note_change()
 
     def _is_outage_counted(self, notice: Notice) -> bool:
         """Return whether all shards of an incident are known to take writes, except those that its outage counts.
 
         The verdict of a shard changes some seconds before the incident counts it, and it may stay unknown.
         """
-        return self._situation.count_unrecovered(self._shards_of(notice.id)) <= notice.outage.current
+        return self._situation.count_unrecovered(self._shards_of(notice)) <= notice.shards_now
 
-    def _shards_of(self, incident_id: str) -> set[int]:
-        """Return the shards that an open incident lists, and those of its nodes that were found in trouble so far."""
-        incident = self._versions.get(incident_id)
-        if incident is None:
-            return set()
-        troubled = self._troubled.setdefault(incident_id, set())
-        troubled |= self._situation.find_troubled(incident.nodes)
-        return troubled.union(incident.shards)
-
-    def _advance_relapse(self, notice: Notice, incident: Incident) -> None:
-        # A daemon that takes over may still read the time before a calm. The problems of that time are no relapse.
-        is_behind = not self._has_caught_up and 0 < self._situation.log_ms < self._stored_ms
-        if is_behind:
-            return
-        before = copy(notice.relapses)
-        notice.follow_relapse(incident, self.now_s, self._situation)
-        if notice.relapses != before:
-            self._note_change()
-
-    def _advance_nodes(self, notice: Notice, incident: Incident) -> None:
-        before = notice.reported_nodes
-        notice.follow_nodes(incident, self.now_s, self._situation)
-        if notice.reported_nodes != before:
-            self._note_change()
+    def _shards_of(self, notice: Notice) -> set[int]:
+        """Return the shards that an incident lists, that its pages have covered, or that its nodes have in trouble."""
+        return self._situation.find_troubled(notice.nodes).union(notice.shards, notice.known.outage.shards)
 
     def _advance_end(self, notice: Notice) -> None:
         """Drop a notice that has ended when all receivers know this, or when it is too late to tell them."""
@@ -474,6 +419,6 @@ class Schedule:
         )
 
 
-def _stored_details(notice: Notice) -> tuple[object, ...]:
-    """Return what has to be stored when it changes, although the stake stays the same."""
-    return notice.outage.is_only_risk, notice.outage.is_mending, notice.away_nodes, notice.slow_flushes.overdue_s
+def _stored_details(notice: Notice) -> bytes:
+    """Return what a tick can change, and has to be stored then."""
+    return msgspec.msgpack.encode((notice.known, notice.pages, notice.planned_work.unplanned_nodes))

@@ -9,6 +9,7 @@ from typing import Protocol
 
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.certificate_alarm import CertificateAlarm
 from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.schedules import Schedules
@@ -59,11 +60,13 @@ class LogSource:
             count_unrecovered=cluster.statuses.count_unrecovered,
             find_troubled=cluster.shards.find_troubled,
             count_threatened=cluster.shards.count_threatened,
+            describe_faults=self._folds.incidents.describe_faults,
             failing_nodes=frozenset(cluster.client_writes.failing),
             log_ms=cluster.time.now_ms,
             log_seq=cluster.time.position.seq,
-            is_silenced=any(not silence.nodes for silence in silences),
-            silenced_nodes=frozenset(node for silence in silences for node in silence.nodes),
+            silenced=Silenced.by(silences),
+            pause_ms=(cluster.time.paused_ms, cluster.time.listening_ms),
+            has_just_resumed=cluster.has_just_resumed,
             caveat=caveat,
             # The next outage can begin some seconds before its incident does.
             is_in_doubt=bool(cluster.statuses.stopped_count or cluster.statuses.shards_at_risk),
@@ -101,7 +104,7 @@ class StalenessSource:
         is_all_well = summary.severity is None and shard_count > 0 and summary.shards["with_writes"] == shard_count
         silences = _current_silences(self._folds, self._staleness())
         return Situation(
-            is_silenced=any(not silence.nodes for silence in silences),
+            silenced=Silenced.by(silences),
             is_in_doubt=not is_all_well,
             open_elsewhere=[incident.severity for incident in incidents.newest_open()],
         )
@@ -134,7 +137,7 @@ class CertificateSource:
     def situation(self) -> Situation:
         silences = _current_silences(self._folds, self._staleness())
         # A renewal says nothing about the cluster, so it is never a ``success``.
-        return Situation(is_silenced=any(not silence.nodes for silence in silences), is_in_doubt=True)
+        return Situation(silenced=Silenced.by(silences), is_in_doubt=True)
 
 
 def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedules: Schedules) -> None:

@@ -9,6 +9,7 @@ from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.pace import Pace
 from vizd.diagnosis.notify.stake import ENDED, NOTHING, level_of
 from vizd.diagnosis.notify.state_v1 import OldReceiver, OldState
+from vizd.diagnosis.notify.state_v2 import CountedState, add_faults
 
 __all__ = [
     "Addressee",
@@ -25,7 +26,7 @@ __all__ = [
 ]
 
 _FORMAT = 2
-"""The format that is written. ``state_v1`` converts the first one."""
+"""The format that is written. ``state_v1`` converts the first one, and ``state_v2`` earlier notices in this one."""
 
 
 class Addressee(OldReceiver, Protocol):
@@ -97,7 +98,7 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
     try:
         header = msgspec.json.decode(stored, type=_Header)
         if header.format > 1:
-            state = msgspec.json.decode(stored, type=State)
+            state = _decode(stored)
         else:
             old = msgspec.json.decode(stored, type=OldState)
             state = State(notices=old.converted_notices(receivers, cluster_name, now_s), ended=old.ended)
@@ -106,6 +107,20 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
     for notice in state.notices.values():
         _separate_advice(notice)
     return state
+
+
+def _decode(stored: bytes) -> State:
+    """Return a record of the present format.
+
+    :raises msgspec.DecodeError: it can't be read.
+    """
+    record = msgspec.json.decode(stored, type=State)
+    counted = msgspec.json.decode(stored, type=CountedState)
+    for state, counted_state in zip((record, *record.others), (counted, *counted.others), strict=True):
+        for incident_id, old in counted_state.notices.items():
+            if old.known is None:
+                add_faults(state.notices[incident_id], old, state.now_s)
+    return record
 
 
 def encode_states(states: Mapping[str, State]) -> bytes:
@@ -175,7 +190,7 @@ def _rename_receiver(state: State, old_key: str, new_key: str) -> None:
 def is_joinable(stored: bytes) -> bool:
     """Return whether ``join_states`` can read a stored state."""
     try:
-        msgspec.json.decode(stored, type=State)
+        _decode(stored)
     except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return False
     return True
@@ -188,7 +203,7 @@ def join_states(first: bytes, second: bytes) -> bytes:
     """
     if not first or not second:
         return first or second
-    records = [msgspec.json.decode(stored, type=State) for stored in (first, second)]
+    records = [_decode(stored) for stored in (first, second)]
     older, newer = sorted(records, key=lambda record: record.now_s)
     if older.severity is None or newer.severity is None:
         _join(older, newer)

@@ -13,7 +13,8 @@ import msgspec
 
 from vizd.diagnosis.notify.message import News, compose
 from vizd.diagnosis.notify.notice import Knowledge, Notice
-from vizd.diagnosis.notify.stake import CRITICAL, ENDED, Outage, Stake
+from vizd.diagnosis.notify.stake import CRITICAL, ENDED, Stake
+from vizd.diagnosis.notify.state_v2 import CountedNotice, CountedOutage, add_faults
 
 __all__ = ["OldReceiver", "OldState", "old_alert_key"]
 
@@ -65,39 +66,40 @@ class OldState(msgspec.Struct):
         notices = {}
         for incident_id, old in self.notices.items():
             notice = _converted_notice(old, now_s)
+            counted = _counted(old)
             for receiver in receivers:
                 if old.sent.get(receiver.key):
-                    notice.knowledge[receiver.key] = _knowledge_of(receiver, old, notice, cluster_name, now_s)
+                    notice.knowledge[receiver.key] = _knowledge_of(receiver, old, counted, cluster_name, now_s)
+            add_faults(notice, counted, now_s)
             notices[incident_id] = notice
         return notices
 
 
 def _converted_notice(old: _OldNotice, now_s: float) -> Notice:
     text = " ".join(old.lines)
-    outage = Outage(began_s=now_s, reported_s=now_s)
-    match = _STOPPED_SHARDS.search(text)
-    if match:
-        outage.shards = int(match["count"].replace(",", ""))
-        outage.current = outage.shards
-        outage.stops = min(outage.shards, 1)
     return Notice(
         id=old.id,
         level=old.level,
         title=old.title,
         lines=old.lines,
-        outage=outage,
-        may_have_lost_data=_LOST_DATA in text,
         is_ending=old.level == ENDED,
         is_lost=_LOST_INCIDENT in text,
         ended_s=now_s,
     )
 
 
+def _counted(old: _OldNotice) -> CountedNotice:
+    text = " ".join(old.lines)
+    match = _STOPPED_SHARDS.search(text)
+    shards = int(match["count"].replace(",", "")) if match else 0
+    return CountedNotice(outage=CountedOutage(shards, stops=min(shards, 1)), may_have_lost_data=_LOST_DATA in text)
+
+
 def _knowledge_of(
-    receiver: OldReceiver, old: _OldNotice, notice: Notice, cluster_name: str | None, now_s: float
+    receiver: OldReceiver, old: _OldNotice, counted: CountedNotice, cluster_name: str | None, now_s: float
 ) -> Knowledge:
     level = old.sent[receiver.key]
-    stake = Stake(level, notice.outage.shards, notice.outage.stops, notice.may_have_lost_data)
+    stake = Stake(level, counted.outage.shards)
     knowledge = Knowledge(confirmed=stake, confirmed_s=now_s, attempted=stake)
     if level != ENDED:
         alert = receiver.alert_key_v1(_opening_title(old, level, cluster_name))

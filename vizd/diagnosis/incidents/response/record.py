@@ -3,7 +3,7 @@
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Acknowledgement, Action
-from vizd.diagnosis.incidents.response.extent import Extent
+from vizd.diagnosis.incidents.response.known import Known
 
 __all__ = ["Response"]
 
@@ -14,6 +14,8 @@ _MAX_ACTIONS = 50
 class Response(msgspec.Struct):
     """Keyframes store the names of the fields.
 
+    :ivar known: what an operator would know who has followed the incident so far.
+    :ivar is_alarming: a critical problem lasts.
     :ivar actions: in the order of time.
     :ivar dropped_actions: the number of those that were dropped for the limit.
     :ivar dropped_until_ms: the time of the newest dropped action about a silence.
@@ -21,7 +23,8 @@ class Response(msgspec.Struct):
     """
 
     acknowledgement: Acknowledgement | None = None
-    extent: Extent = msgspec.field(default_factory=Extent)
+    known: Known = msgspec.field(default_factory=Known)
+    is_alarming: bool = False
     actions: tuple[Action, ...] = ()
     dropped_actions: int = 0
     dropped_until_ms: int = 0
@@ -29,7 +32,8 @@ class Response(msgspec.Struct):
 
     def acknowledgement_at(self, severity: str) -> Acknowledgement | None:
         """Return the acknowledgement, unless the next update will end it for this severity."""
-        return None if self.extent.is_less_severe_than(severity) else self.acknowledgement
+        is_worse = self.known.severity is not None and self.known.is_less_severe_than(severity)
+        return None if is_worse else self.acknowledgement
 
     def lacks_action(self, kind: str, silence_id: str, at_ms: int) -> bool:
         """Return whether an action about a silence is neither listed, nor was dropped."""
@@ -52,13 +56,14 @@ class Response(msgspec.Struct):
         """Take over an incident that has become a part of this one. The later acknowledgement goes on."""
         acknowledged = [each for each in (self, other) if each.acknowledgement]
         # Its reminders must not stop because somebody has acknowledged something else.
-        has_alarm = any(each.extent.is_alarming and not each.acknowledgement for each in (self, other))
+        has_alarm = any(each.is_alarming and not each.acknowledgement for each in (self, other))
         self.has_gained_alarm |= other.has_gained_alarm or (has_alarm and bool(acknowledged))
         if len(acknowledged) == 1:
             # What only the other incident has is news for that operator.
-            self.extent = acknowledged[0].extent
+            self.known = acknowledged[0].known
         else:
-            self.extent.include(other.extent)
+            self.known.include(other.known, len(self.known.outage.shards.keys() & other.known.outage.shards.keys()))
+        self.is_alarming |= other.is_alarming
         acknowledgements = filter(None, (self.acknowledgement, other.acknowledgement))
         self.acknowledgement = max(acknowledgements, key=lambda each: each.at_ms, default=None)
         self.dropped_actions += other.dropped_actions

@@ -3,9 +3,13 @@
 from collections.abc import Iterable, Iterator, Sequence
 
 from vizd.diagnosis.incidents.history.store import IncidentStore
-from vizd.diagnosis.incidents.incident import Acknowledgement, Action
+from vizd.diagnosis.incidents.incident import Acknowledgement, Action, Incident
+from vizd.diagnosis.incidents.response.known import MAX_HOLD_MS, Circumstances, Known
+from vizd.diagnosis.incidents.response.known_outage import outage_size
+from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
 from vizd.diagnosis.incidents.tracking.grouping import Groups
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.phrases import duration_text
@@ -60,12 +64,11 @@ class ResponseTracker:
 
     def _change_acknowledgement(self, record: Record, request: Acknowledge | WithdrawAcknowledgement) -> None:
         # What has become worse before the request must not end the new acknowledgement.
-        self._follow_extent(record)
+        self._follow_news(record)
         response = record.response
         now_ms = self._time.now_ms
         if isinstance(request, Acknowledge):
-            threatened_shards = self._cluster.shards.count_threatened()
-            response.extent.accept(self._descriptions.incident(record), now_ms, threatened_shards)
+            self._accept_outage(response.known, self._descriptions.incident(record))
             response.acknowledgement = Acknowledgement(request.by, now_ms, now_ms + request.duration_ms, request.note)
             self.results[request.id] = response.acknowledgement
             deed = f"acknowledged the incident for {duration_text(request.duration_ms)}"
@@ -77,6 +80,17 @@ class ResponseTracker:
             deed = f"withdrew the acknowledgement{_of_other(response.acknowledgement.by, request.by)}"
             response.acknowledgement = None
             self._add_action(record, Action(now_ms, "withdrawn", request.by, _sentence(request.by, deed)))
+
+    def _accept_outage(self, known: Known, incident: Incident) -> None:
+        """Let an acknowledgement cover the shards for which the newest page may still wait."""
+        may_be_held = self._time.now_ms - known.page_ms <= MAX_HOLD_MS and not self._silenced.is_cluster
+        if may_be_held and incident.severity == CRITICAL and incident.headline.stops and not known.outage.size:
+            known.outage.size = self._cluster.shards.count_threatened()
+            known.outage.is_only_risk = True
+
+    @property
+    def _silenced(self) -> Silenced:
+        return Silenced.by(self._silences.current)
 
     def _note_removal(self, request: ForgetNode) -> None:
         node = request.publisher.node
@@ -94,15 +108,31 @@ class ResponseTracker:
     def follow(self, records: Iterable[Record]) -> None:
         """Process the open incidents as they are now. Call it before each update."""
         for record in records:
-            self._follow_extent(record)
+            self._follow_news(record)
             self._add_silences(record)
 
-    def _follow_extent(self, record: Record) -> None:
+    def _follow_news(self, record: Record) -> None:
         """End the acknowledgement of an incident that has become worse, or whose time is over."""
         response = record.response
         now_ms = self._time.now_ms
-        silenced_nodes = {node for silence in self._silences.current for node in silence.nodes}
-        is_worse = response.extent.follow(self._descriptions.incident(record), now_ms, silenced_nodes)
+        incident = self._descriptions.incident(record)
+        if incident.headline.problems is None:
+            # An older daemon has stored this version, without its faults.
+            self._descriptions.note_change([record])
+            incident = self._descriptions.incident(record)
+        known = response.known
+        count_unrecovered = self._cluster.statuses.count_unrecovered
+        shards = {*incident.shards, *known.outage.shards} if known.outage.size else ()
+        may_be_better = count_unrecovered(shards) <= outage_size(incident)
+        pause_ms = (self._time.paused_ms, self._time.listening_ms)
+        circumstances = Circumstances(now_ms, self._silenced, count_unrecovered, may_be_better, pause_ms)
+        # The keyframe of an older daemon has an acknowledgement without its faults. It covers the present ones.
+        is_followed = known.severity is not None
+        news = known.follow(incident, circumstances)
+        if news:
+            known.accept(incident, circumstances, news)
+        response.is_alarming = incident.headline.severity == CRITICAL
+        is_worse = bool(news) and is_followed
         is_worse |= response.has_gained_alarm
         response.has_gained_alarm = False
         acknowledgement = response.acknowledgement

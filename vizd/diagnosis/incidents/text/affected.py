@@ -4,7 +4,10 @@ In a template, ``[takes|take]`` has the forms for one shard and for several.
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import groupby
+from operator import itemgetter
 
+from vizd.diagnosis.incidents.incident import Stop
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem, nodes_of, shards_of
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -128,23 +131,19 @@ class AffectedShards:
             or (with_failing and statuses[shard].writes_reason == "failing")
         ]
 
-    def newest_trouble_ms(self, lasting: Sequence[Problem]) -> int:
-        """Return when the last one came into trouble; 0 if none is in trouble."""
+    def newest_stops(self, lasting: Sequence[Problem], max_shards: int) -> tuple[Stop, ...]:
+        """Return since when those in trouble have taken no writes, or probably none; the newest stop first."""
         evidence = self._cluster.shards.evidence
         stalls = (problem for problem in lasting if problem.rule_class.stops_engine and problem.traits.delays_engine)
         # The newest stall of a shard comes last, and so stays. The shard may have worked in spite of an older one.
         stalls_ms = {each.shard: each.current_from_ms for each in sorted(stalls, key=lambda each: each.current_from_ms)}
-        starts_ms = []
+        starts = []
         for shard in (*self.stopped, *self.at_risk):
-            trouble_ms = evidence[shard].trouble_ms or 0
-            stall_ms = stalls_ms.get(shard, trouble_ms)
-            starts_ms.append(stall_ms if 0 < trouble_ms - stall_ms <= _STALL_NOTICED_MS else trouble_ms)
-        return max(starts_ms, default=0)
-
-    def longest_stop_ms(self) -> int:
-        """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""
-        shards = [self._cluster.shards.evidence[shard] for shard in (*self.stopped, *self.at_risk)]
-        return min((shard.stopped_since_ms for shard in shards), default=0)
+            from_ms = evidence[shard].stopped_since_ms
+            stall_ms = stalls_ms.get(shard, from_ms)
+            starts.append((stall_ms if 0 < from_ms - stall_ms <= _STALL_NOTICED_MS else from_ms, shard))
+        by_start = groupby(sorted(starts, reverse=True)[:max_shards], key=itemgetter(0))
+        return tuple(Stop(from_ms, tuple(shard for _, shard in group)) for from_ms, group in by_start)
 
     def clause(self) -> str:
         """Return the worst that can be said about their writes; an empty string if all take writes now."""

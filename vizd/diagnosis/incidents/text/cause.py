@@ -68,6 +68,9 @@ def past_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Caus
 
     outages = _Outages(record, now_ms)
     problems = [problem for problem in record.problems if outages.may_follow_from_problem(problem)]
+    # A false alarm must not give its name to a real loss.
+    if any(problem.may_have_lost_data for problem in problems):
+        problems = [problem for problem in problems if not problem.has_kept_data]
     if not problems:
         # A long incident may have dropped its critical problems.
         problems = record.problems

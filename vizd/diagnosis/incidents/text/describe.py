@@ -13,13 +13,13 @@ import msgspec
 from vizd.diagnosis.findings.case import OVER
 from vizd.diagnosis.incidents.incident import (
     Advice,
-    CriticalProblem,
-    CurrentProblem,
     Effect,
     Headline,
     Impact,
     Incident,
+    Outline,
 )
+from vizd.diagnosis.incidents.response.faults import ANY_LOSS, Fault, fault_of
 from vizd.diagnosis.incidents.text.advice import past_advice, present_advice
 from vizd.diagnosis.incidents.text.affected import AffectedShards
 from vizd.diagnosis.incidents.text.cause import Cause, main_absences, past_cause, present_cause
@@ -31,7 +31,9 @@ from vizd.diagnosis.incidents.text.effects import (
     total_sentences,
     unopened_clauses,
 )
+from vizd.diagnosis.incidents.text.failed_disks import failed_disks
 from vizd.diagnosis.incidents.text.node_advice import lost_majorities, may_be_locked_out
+from vizd.diagnosis.incidents.text.sentences import problem_clause
 from vizd.diagnosis.incidents.text.steps import steps_of
 from vizd.diagnosis.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
 from vizd.diagnosis.incidents.tracking.absence import EXPIRED, SUSPECTED, Absence
@@ -41,6 +43,7 @@ from vizd.diagnosis.incidents.tracking.problem import (
     RULES_BY_NAME,
     Problem,
     cause_of,
+    group_by_rule,
     nodes_of,
     shards_of,
     worst,
@@ -107,7 +110,10 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     }
     node_labels = labels.in_order(nodes[:MAX_NUMBERS]) if len(nodes) > MAX_LISTED else []
     headline = replace(
-        parts.headline, sentences=_further_sentences(parts, labels), worst_problem=_worst_problem(record)
+        parts.headline,
+        sentences=_further_sentences(record, parts, labels),
+        worst=_worst_problem(record),
+        losses=_losses(record),
     )
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
@@ -142,9 +148,13 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     )
 
 
-def _further_sentences(parts: _Parts, labels: Labels) -> tuple[str, ...]:
+def _further_sentences(record: Record, parts: _Parts, labels: Labels) -> tuple[str, ...]:
     """Return the sentences after the title."""
     clauses = [clause for clause in parts.text.rest if clause]
+    # The title names only one cause, and nobody can check the data of a loss that has no name.
+    for rule, problems in group_by_rule(_loss_problems(record)):
+        if rule.name != parts.cause:
+            clauses.append(problem_clause(rule.wording.ended, problems, labels))
     if parts.impact.may_have_lost_data:
         clauses.append("writes may be lost")
     return tuple(map(labels.sentence, clauses))
@@ -199,15 +209,15 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         totals=total_sentences(cluster, affected) or side_sentences(cluster, effects, text.sides),
         about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
         is_recurring=bool(affected.recurring),
-        stop_ms=affected.longest_stop_ms(),
-        newest_stop_ms=affected.newest_trouble_ms(lasting),
+        failed_disks=_failed_disks(cluster, affected),
+        recurring_shards=tuple(sorted(affected.recurring)[:MAX_NUMBERS]),
+        stops=affected.newest_stops(lasting, MAX_NUMBERS),
         down_nodes=tuple(sorted(down)),
         away_nodes=tuple(sorted(down | without_data)),
         looping_nodes=tuple(sorted(looping)),
         cut_nodes=tuple(absence.node for absence in text.absences if text.past_title),
         past_clause=text.past_title,
-        critical_problems=_critical_problems(critical),
-        current_problems=_current_problems(lasting),
+        problems=_current_problems(lasting),
         overdue_flushes=_overdue_flushes(record),
     )
     return _Parts(
@@ -230,33 +240,47 @@ def _as_it_seems(cluster: Cluster, absence: Absence) -> Absence:
     return absence
 
 
-def _outline(problem: Problem) -> CurrentProblem:
-    traits = problem.traits
-    return CurrentProblem(problem.node, problem.rule_class.severity, traits.is_absence, traits.delays_engine)
+def _outline(problem: Problem) -> Outline:
+    return Outline(*fault_of(problem), problem.rule_class.severity, problem.current_from_ms)
 
 
-def _current_problems(lasting: Sequence[Problem]) -> tuple[CurrentProblem, ...]:
-    return tuple(dict.fromkeys(_outline(problem) for problem in lasting if not problem.has_ceased))
+def _current_problems(lasting: Sequence[Problem]) -> tuple[Outline, ...]:
+    outlines = (_outline(problem) for problem in lasting if not problem.has_ceased)
+    # Of those that differ only in their start, the earliest comes last, and so stays.
+    newest_first = sorted(outlines, key=lambda outline: -outline.from_ms)
+    return tuple({(each.kind, each.node, each.severity): each for each in newest_first}.values())
 
 
-def _worst_problem(record: Record) -> CurrentProblem | None:
+def _failed_disks(cluster: Cluster, affected: AffectedShards) -> tuple[Outline, ...]:
+    troubled = {*affected.stopped, *affected.at_risk}
+    causes = (each for each in failed_disks(cluster) if troubled & cluster.shards.affected_by(nodes_of([each])))
+    return tuple(map(_outline, causes))
+
+
+def _worst_problem(record: Record) -> Outline | None:
     worst_problems = (problem for problem in record.problems if problem.rule_class.severity == record.severity)
     newest = max(worst_problems, key=lambda problem: problem.from_ms, default=None)
     return _outline(newest) if newest else None
 
 
+def _loss_problems(record: Record) -> list[Problem]:
+    return [problem for problem in record.problems if problem.may_have_lost_data]
+
+
+def _losses(record: Record) -> tuple[Fault, ...]:
+    losses = [fault_of(problem) for problem in _loss_problems(record)]
+    for rule, is_unrecovered in record.dropped_losses.items():
+        if rule in record.rules and (is_unrecovered or not RULES_BY_NAME[rule].traits.recovery_keeps_data):
+            losses.append(ANY_LOSS)
+    return tuple(dict.fromkeys(losses))
+
+
 def _overdue_flushes(record: Record) -> tuple[str, ...]:
-    """Return the keys of the problems whose recovery would show that no data is lost; none if that can't happen."""
-    losses = [problem for problem in record.problems if problem.traits.may_lose_data and not problem.has_kept_data]
-    are_undecided = all(problem.to_ms is None and problem.traits.recovery_keeps_data for problem in losses)
-    if not are_undecided or any(record.dropped_losses.values()):
+    """Return the keys of the flushes that may still finish; none if another one can't any more."""
+    flushes = [problem for problem in _loss_problems(record) if problem.traits.recovery_keeps_data]
+    if any(problem.to_ms is not None for problem in flushes) or ANY_LOSS in _losses(record):
         return ()
-    return tuple(problem.key for problem in losses)
-
-
-def _critical_problems(critical: Sequence[Problem]) -> tuple[CriticalProblem, ...]:
-    described = (CriticalProblem(each.node, each.traits.is_forecast, each.traits.may_lose_data) for each in critical)
-    return tuple(dict.fromkeys(described))
+    return tuple(problem.key for problem in flushes)
 
 
 def _hold_ms(absences: Sequence[Absence], text: Text) -> int:
@@ -358,8 +382,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         is_notable=text.is_notable,
         has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
         away_nodes=(),
-        critical_problems=(),
-        current_problems=(),
+        problems=(),
         is_end_unknown=last_problem.is_end_unknown,
     )
     check = past_advice(cluster, cause.rule, cause.problems, text.absences)

@@ -99,6 +99,11 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         return self.traits.recovery_keeps_data and self.end == OVER
 
     @property
+    def may_have_lost_data(self) -> bool:
+        """Whether it could have lost writes, and nothing has disproved that."""
+        return self.traits.may_lose_data and not self.has_kept_data
+
+    @property
     def span(self) -> ProblemSpan:
         """Its start and its end."""
         return self.from_ms, self.to_ms

@@ -1,0 +1,282 @@
+"""What people know about an incident, as a set of faults and shards. Whatever else is wrong is news.
+
+The notifier keeps a ``Known`` for its pages. The fold keeps one for the acknowledgement, because only one daemon
+notifies, and an acknowledgement has to end on all of them. Both follow it in the same way, by the time of the log.
+"""
+
+from collections.abc import Callable, Collection, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from vizd.diagnosis.findings.finding import SEVERITIES
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.response.faults import (
+    ANY_LOSS,
+    AWAY,
+    ENGINE,
+    FULL_DISK,
+    GROWTH,
+    HANGING_DISK,
+    LOW_SPACE,
+    MINOR,
+    OUTAGE,
+    SEVERITY,
+    Fault,
+    PresentFaults,
+)
+from vizd.diagnosis.incidents.response.known_outage import KnownOutage, outage_size
+from vizd.diagnosis.incidents.response.silenced import Silenced
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME
+
+__all__ = ["MAX_HOLD_MS", "Circumstances", "Known"]
+
+MAX_HOLD_MS = 7_500
+"""A page waits at most this long for the verdicts about further shards; 8 s with the wait for its first tick."""
+_BACK_MS = 60_000
+"""A fault that returns within this time is the same fault."""
+_BACK_FROM_LOOP_MS = 115_000
+"""The same for a node in a restart loop. The end of one that has worked for 2 minutes always pages."""
+_BACK_FROM_LOW_SPACE_MS = 600_000
+"""The same for a disk that is running out. It may swing around its limit."""
+_SLOW_FLUSH_MS = 60_000
+"""An overdue flush looks like one that has failed. After one has finished, a further one may take so much longer."""
+_STOP_MS = 2_000
+"""A daemon that stops ends the streams of the nodes within this time before its last window."""
+_GOSSIP_MS = 5_000
+"""A minor fault that ends so soon after its page may have been a false suspicion, so its end is no repair."""
+_HARMFUL_KINDS = (AWAY, HANGING_DISK, FULL_DISK, ENGINE)
+"""The rules can find several of these for one failure of a node, one after the other."""
+_FLUSH_RULES = tuple(name for name, rule in RULES_BY_NAME.items() if rule.traits.recovery_keeps_data)
+
+
+class Circumstances(NamedTuple):
+    """What decides about news, beside the incident.
+
+    :ivar now_ms: the time of the log.
+    :ivar count_unrecovered: returns how many of some shards are not known to take writes.
+    :ivar may_be_better: the shards that the incident does not count are known to take writes.
+    :ivar pause_ms: when the daemon's last pause began and ended.
+    :ivar others: what the same people know of all open incidents.
+    """
+
+    now_ms: int
+    silenced: Silenced = Silenced()
+    count_unrecovered: Callable[[Collection[int]], int] = lambda shards: 0
+    may_be_better: bool = True
+    pause_ms: tuple[int, int] = (0, 0)
+    others: Sequence[Known] = ()
+
+    def is_known_elsewhere(self, fault: Fault) -> bool:
+        """Return whether another incident has reported a fault. A loss needs its own alert, which stays open."""
+        return not fault.is_loss and any(other.has(fault) for other in self.others)
+
+
+class Known(msgspec.Struct):
+    """The names of the fields are stored.
+
+    :ivar severity: the highest so far; ``None`` before the first ``accept``.
+    :ivar faults: those of nodes, and the losses.
+    :ivar ends_ms: those of them that are over, each with the time of its end.
+    :ivar page_ms: the time of the last ``accept``.
+    :ivar are_flushes_slow: a known loss was disproved.
+    :ivar overdue_ms: since then, when each further flush became overdue, by the key of its problem.
+    :ivar lacks_nodes: the pages so far have come from a record or a version that an older daemon has stored without the
+        faults of nodes. So the first ones that a version lists count as known.
+    """
+
+    severity: str | None = None
+    faults: frozenset[Fault] = frozenset()
+    ends_ms: tuple[tuple[Fault, int], ...] = ()
+    outage: KnownOutage = msgspec.field(default_factory=KnownOutage)
+    page_ms: int = 0
+    are_flushes_slow: bool = False
+    overdue_ms: dict[str, int] = {}
+    lacks_nodes: bool = False
+
+    def has(self, fault: Fault) -> bool:
+        """Return whether people know a fault of a node, or a loss."""
+        return any(each.is_loss for each in self.faults) if fault == ANY_LOSS else fault in self.faults
+
+    def is_less_severe_than(self, severity: str) -> bool:
+        """Return whether a severity is higher than all so far."""
+        return self.severity is None or SEVERITIES.index(severity) < SEVERITIES.index(self.severity)
+
+    def follow(self, incident: Incident, circumstances: Circumstances) -> set[Fault]:
+        """Process the incident as it is now, and return why it is worse than people know; nothing if it is not.
+
+        Call it about once a second, and call ``accept`` if there is news.
+        """
+        now_ms = circumstances.now_ms
+        present = PresentFaults.of(incident)
+        self._forget_ended(incident, present, circumstances)
+        self._take_late_evidence(incident, present, circumstances.silenced)
+        self._forget_disproved(incident, present)
+        unknown = self._find_unknown(incident, present, circumstances)
+        # The message that first names a fault must not be good news.
+        is_calm = circumstances.may_be_better and all(fault.kind == MINOR for fault in unknown)
+        self.outage.follow_recovery(incident, now_ms, circumstances.count_unrecovered, is_calm=is_calm)
+
+        news = {SEVERITY} if self.is_less_severe_than(incident.severity) else set()
+        news |= {fault for fault in unknown & present.critical if not circumstances.is_known_elsewhere(fault)}
+        if outage_size(incident) and not circumstances.silenced.covers(OUTAGE):
+            news |= self._news_of_shards(incident, present, circumstances, has_new_cause=bool(unknown))
+        return news
+
+    def accept(self, incident: Incident, circumstances: Circumstances, news: Collection[Fault] = ()) -> set[Fault]:
+        """Take all that is wrong now as known, also what is too little for news, but nothing that is silenced.
+
+        Return the faults that were not known, and that a page has to name.
+
+        :param news: the result of ``follow``.
+        """
+        is_first = self.severity != CRITICAL
+        if self.is_less_severe_than(incident.severity):
+            self.severity = incident.severity
+        if self.severity != CRITICAL or circumstances.silenced.covers(OUTAGE):
+            return set(news) - {SEVERITY}
+
+        added = self._find_unknown(incident, PresentFaults.of(incident), circumstances)
+        # This incident may join the other one before its page goes out, and must not bring news then.
+        reported = {each for each in added if each.kind != MINOR and not circumstances.is_known_elsewhere(each)}
+        reported |= set(news) - {SEVERITY}
+        # These nodes are in the title, even if they run at this instant.
+        named = {Fault(AWAY, node) for node in incident.headline.looping_nodes}
+        if is_first and (worst := incident.headline.worst) is not None:
+            named.add(Fault(worst.kind, worst.node))
+        # A disk that is full has run out.
+        named |= {Fault(LOW_SPACE, fault.node) for fault in added if fault.kind == FULL_DISK}
+        self.faults |= added | {each for each in named if each.is_of_node and not circumstances.silenced.covers(each)}
+
+        outage = self.outage
+        if any(fault.is_of_node for fault in added):
+            outage.has_spread = False
+        elif OUTAGE in news and outage.size and not (outage.is_only_risk and outage.certain_ms):
+            outage.has_spread = True
+        further = outage.find_further(incident, [other.outage for other in circumstances.others], page_ms=None)
+        if further and outage_size(incident) > outage.size and GROWTH not in news:
+            reported.add(OUTAGE)
+        outage.accept(incident)
+        self.page_ms = circumstances.now_ms
+        self.lacks_nodes = incident.headline.problems is None
+        return reported
+
+    def include(self, other: Known, shared_shards: int) -> None:
+        """Add what is known of an incident that has become a part of this one. Up to ``shared_shards`` are in both."""
+        if other.severity is not None and self.is_less_severe_than(other.severity):
+            self.severity = other.severity
+        self.faults |= other.faults
+        self.ends_ms = tuple(dict([*other.ends_ms, *self.ends_ms]).items())
+        self.outage.include(other.outage, shared_shards)
+        self.page_ms = max(self.page_ms, other.page_ms)
+        self.are_flushes_slow |= other.are_flushes_slow
+        self.overdue_ms = other.overdue_ms | self.overdue_ms
+        self.lacks_nodes |= other.lacks_nodes
+
+    # The faults of nodes, and losses.
+
+    def _take_late_evidence(self, incident: Incident, present: PresentFaults, silenced: Silenced) -> None:
+        """Add the faults that only describe a known one better."""
+        for fault, from_ms in present.starts_ms.items():
+            if fault.is_loss:
+                is_known = ANY_LOSS in self.faults
+            else:
+                precedes_page = fault.kind in _HARMFUL_KINDS and from_ms is not None and from_ms <= self.page_ms
+                is_inherited = self.lacks_nodes and not silenced.covers(fault)
+                is_known = is_inherited or (precedes_page and self._has_harm(fault.node))
+            if is_known:
+                self.faults |= {fault}
+        self.lacks_nodes &= incident.headline.problems is None
+
+    def _has_harm(self, node: int | None) -> bool:
+        return any(Fault(kind, node) in self.faults for kind in _HARMFUL_KINDS)
+
+    def _forget_disproved(self, incident: Incident, present: PresentFaults) -> None:
+        """Remove the losses that the incident no longer has."""
+        # A loss that has lost its problem can be any of the known ones.
+        if ANY_LOSS in present.starts_ms:
+            return
+        disproved = {fault for fault in self.faults if fault.is_loss} - present.starts_ms.keys()
+        is_only_renamed = disproved == {ANY_LOSS} and incident.impact.may_have_lost_data
+        self.are_flushes_slow |= bool(disproved) and not is_only_renamed
+        self.faults -= disproved
+
+    def _forget_ended(self, incident: Incident, present: PresentFaults, circumstances: Circumstances) -> None:
+        """Remove the faults of nodes that have been over for long enough, and note the end of the others."""
+        looping_nodes = incident.headline.looping_nodes
+        now_ms = circumstances.now_ms
+        paused_ms, resumed_ms = circumstances.pause_ms
+        # A fault that seems to end when the daemon stops may have lasted until its start.
+        ends_ms = {
+            fault: resumed_ms if paused_ms - _STOP_MS <= at_ms < resumed_ms else at_ms for fault, at_ms in self.ends_ms
+        }
+        for fault, at_ms in ends_ms.items():
+            same_fault_ms = _BACK_FROM_LOOP_MS if fault.node in looping_nodes else _BACK_MS
+            if now_ms - at_ms >= (_BACK_FROM_LOW_SPACE_MS if fault.kind == LOW_SPACE else same_fault_ms):
+                self.faults -= {fault}
+
+        def may_last(fault: Fault) -> bool:
+            # Nothing shows the state of a disk while its node is away.
+            is_unseen = Fault(AWAY, fault.node) in present.starts_ms or fault.node in looping_nodes
+            is_full = fault.kind == LOW_SPACE and Fault(FULL_DISK, fault.node) in present.starts_ms
+            return fault in present.starts_ms or is_full or (is_unseen and fault.kind != AWAY)
+
+        gone = sorted(fault for fault in self.faults if fault.is_of_node and not may_last(fault))
+        self.ends_ms = tuple((fault, ends_ms.get(fault, now_ms)) for fault in gone)
+
+    def _find_unknown(self, incident: Incident, present: PresentFaults, circumstances: Circumstances) -> set[Fault]:
+        """Return the present faults that are neither known nor silenced. Only a critical incident has any."""
+        now_ms = circumstances.now_ms
+        flushes = incident.headline.overdue_flushes if self.are_flushes_slow else ()
+        self.overdue_ms = {key: self.overdue_ms.get(key, now_ms) for key in flushes}
+        have_flushes_time = bool(flushes) and now_ms - min(self.overdue_ms.values()) < _SLOW_FLUSH_MS
+        if incident.severity != CRITICAL:
+            return set()
+
+        unknown = set()
+        for fault in present.starts_ms:
+            is_slow_flush = have_flushes_time and (fault == ANY_LOSS or fault.kind.endswith(_FLUSH_RULES))
+            # An engine can't write if its node or its disk has failed.
+            is_effect = fault.kind == ENGINE and self._has_harm(fault.node)
+            if not (self.has(fault) or is_slow_flush or is_effect or circumstances.silenced.covers(fault)):
+                unknown.add(fault)
+        return unknown
+
+    def _has_repair(self, present: PresentFaults) -> bool:
+        """Return whether a node works again since the last page."""
+        failed_nodes = {fault.node for fault in present.starts_ms if fault.kind != MINOR}
+        for fault, at_ms in self.ends_ms:
+            gossip_ms = _GOSSIP_MS if fault.kind == MINOR else 0
+            if at_ms > self.page_ms + gossip_ms and fault.node not in failed_nodes:
+                return True
+        return False
+
+    # Shards.
+
+    def _news_of_shards(
+        self, incident: Incident, present: PresentFaults, circumstances: Circumstances, *, has_new_cause: bool
+    ) -> set[Fault]:
+        """Return ``OUTAGE`` or ``GROWTH`` if the shards of an incident with an outage are news; else nothing.
+
+        :param has_new_cause: a node has a fault that people do not know, even one that is too small for a page.
+        """
+        outage = self.outage
+        now_ms = circumstances.now_ms
+        # The page about an engine says that its writes have stopped, before the verdict of its shard does.
+        is_outage_known = outage.size > 0 or any(fault.kind == ENGINE for fault in self.faults)
+        others = [other.outage for other in circumstances.others]
+        further = outage.find_further(incident, others, self.page_ms if is_outage_known else None)
+        if not outage.size:
+            is_known_elsewhere = bool(incident.headline.stops) and not further
+            return set() if is_known_elsewhere else {OUTAGE}
+
+        is_mending = self._has_repair(present) and not has_new_cause
+        is_repaired = all(fault.is_loss for fault in present.starts_ms)
+        if outage.has_late_stop(now_ms, self.page_ms, is_mending=is_mending, is_repaired=is_repaired):
+            return {OUTAGE}
+        may_spread = has_new_cause or not outage.has_spread
+        has_long_stop = outage.has_long_stop(further.values(), now_ms)
+        # After a repair, further shards stop for their elections.
+        if outage.has_doubled(incident, now_ms - self.page_ms) and (has_long_stop or not is_mending):
+            return {OUTAGE if may_spread else GROWTH}
+        return {OUTAGE} if has_long_stop and may_spread else set()

@@ -1,0 +1,164 @@
+"""The shards of an incident that people know to take no writes, or to be at risk. Times are those of the log."""
+
+from collections.abc import Callable, Collection, Sequence
+
+import msgspec
+
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL
+
+__all__ = ["KnownOutage", "outage_size"]
+
+_GROWTH_MS = 5_000
+"""The verdicts of shards follow each other within seconds. A growing outage is news at most this often."""
+_RECURRING_GROWTH_MS = 60_000
+"""The same while writes keep stopping. Each stop is noticed for other shards, although the fault stays the same."""
+_LONG_STOP_MS = 16_000
+"""A shard stays stopped if it has been for this time. The elections after a repair are over by then, and the rules have
+found the cause of a real stop. Its start is known only within some seconds, and it has to page within 30 s."""
+_LATE_STOP_MS = 20_000
+"""Shards that were at risk are worse off if they stop this long after their page. Earlier, they are better known."""
+_SURE_STOP_MS = 5_000
+"""Such a stop counts after this time."""
+_RECOVERY_MS = 10_000
+"""For how long writes must work before they count as back. For a whole outage, it doubles with each recovery."""
+_LONG_RECOVERY_MS = 45_000
+"""The limit of that time, and its value for an incident that is about to end.
+
+It is longer than an incident waits for its end by default, so that only the end is sent.
+"""
+
+
+def outage_size(incident: Incident) -> int:
+    """Return the number of shards without writes or at risk. They count only while the incident is critical."""
+    if not incident.open or incident.severity != CRITICAL:
+        return 0
+    return incident.impact.stopped_now + incident.impact.at_risk_now
+
+
+class KnownOutage(msgspec.Struct):
+    """The names of the fields are stored.
+
+    :ivar shards: each with the time since which it takes writes again; ``None`` while it does not.
+    :ivar size: the number that people know. It follows the real one at a page, and when that has halved.
+    :ivar has_spread: further shards have paged since the last new fault.
+    :ivar is_only_risk: the pages so far have said only that shards are at risk.
+    :ivar certain_ms: since when a shard is known to take no writes; ``None`` if none is.
+    :ivar halved_ms: since when there is evidence that the real number has halved.
+    :ivar recoveries: how often all writes have counted as back.
+    """
+
+    shards: dict[int, int | None] = {}
+    size: int = 0
+    has_spread: bool = False
+    is_only_risk: bool = False
+    certain_ms: int | None = None
+    halved_ms: int | None = None
+    recoveries: int = 0
+
+    def follow_recovery(
+        self, incident: Incident, now_ms: int, count_unrecovered: Callable[[Collection[int]], int], *, is_calm: bool
+    ) -> None:
+        """Forget the shards whose writes are back, and lower the size if it has halved for long enough.
+
+        :param count_unrecovered: returns how many of some shards are not known to take writes.
+        :param is_calm: nothing else speaks against good news.
+        """
+        headline = incident.headline
+        stopping = {shard for stop in headline.stops for shard in stop.shards}.union(headline.recurring_shards)
+        for shard, back_ms in list(self.shards.items()):
+            if shard in stopping or count_unrecovered((shard,)):
+                self.shards[shard] = None
+            elif back_ms is None:
+                self.shards[shard] = now_ms
+            elif now_ms - back_ms >= _RECOVERY_MS:
+                del self.shards[shard]
+                self.has_spread &= bool(self.shards)
+
+        size = outage_size(incident)
+        if not (size and incident.impact.stopped_now):
+            self.certain_ms = None
+        elif self.certain_ms is None:
+            self.certain_ms = now_ms
+
+        if not (self.has_halved(size) and is_calm) or headline.is_recurring:
+            self.halved_ms = None
+            return
+        if self.halved_ms is None:
+            self.halved_ms = now_ms
+        wait_ms = _LONG_RECOVERY_MS if headline.ended_ms else min(_RECOVERY_MS << self.recoveries, _LONG_RECOVERY_MS)
+        if now_ms - self.halved_ms >= wait_ms:
+            self.size = size
+            self.halved_ms = None
+            if not size:
+                self.shards = {}
+                self.has_spread = False
+                self.recoveries += 1
+
+    def find_further(self, incident: Incident, others: Sequence[KnownOutage], page_ms: int | None) -> dict[int, int]:
+        """Return the shards that no page has covered, with the starts of their stops. Take late evidence as known.
+
+        :param others: those of all open incidents.
+        :param page_ms: when the last page went out; ``None`` if people know of no outage. Shards that had stopped by
+            then are late evidence of what it has said.
+        """
+        starts_ms = {shard: stop.from_ms for stop in incident.headline.stops for shard in stop.shards}
+        unknown = [shard for shard in starts_ms if shard not in self.shards]
+        further = {
+            shard: starts_ms[shard]
+            for shard in unknown
+            if (page_ms is None or starts_ms[shard] > page_ms) and not any(shard in each.shards for each in others)
+        }
+        known_size = outage_size(incident) - len(further)
+        if page_ms is not None and len(further) < len(starts_ms):
+            self.shards |= {shard: None for shard in unknown if shard not in further}
+            self._raise_size(known_size, incident)
+        return further
+
+    def has_halved(self, size: int) -> bool:
+        """Return whether a real number of shards is at most half of the known one."""
+        return self.size > 0 and 2 * size <= self.size
+
+    def has_doubled(self, incident: Incident, since_page_ms: int) -> bool:
+        """Return whether it has twice the known size, and enough time has passed since the last page."""
+        wait_ms = _RECURRING_GROWTH_MS if incident.headline.is_recurring else _GROWTH_MS
+        return outage_size(incident) >= 2 * self.size and since_page_ms >= wait_ms
+
+    def has_long_stop(self, starts_ms: Collection[int], now_ms: int) -> bool:
+        """Return whether one of the stops that began at these times is no passing effect."""
+        return any(now_ms - from_ms >= _LONG_STOP_MS for from_ms in starts_ms)
+
+    def has_late_stop(self, now_ms: int, page_ms: int, *, is_mending: bool, is_repaired: bool) -> bool:
+        """Return whether shards that a page has called at risk have stopped much later.
+
+        :param is_mending: a node works again since that page, and nothing further has failed.
+        :param is_repaired: all nodes work again.
+        """
+        wait_ms = _LONG_STOP_MS if is_mending and is_repaired else _SURE_STOP_MS
+        if not self.is_only_risk or self.certain_ms is None or now_ms - self.certain_ms < wait_ms:
+            return False
+        # A node that returns can confirm the deaths of the others. That is more certainty, and no more harm.
+        self.is_only_risk = self.certain_ms - page_ms >= _LATE_STOP_MS and (is_repaired or not is_mending)
+        return self.is_only_risk
+
+    def accept(self, incident: Incident) -> None:
+        """Take the present shards as known."""
+        if outage_size(incident):
+            self.shards |= {shard: None for stop in incident.headline.stops for shard in stop.shards}
+            self._raise_size(outage_size(incident), incident)
+            self.is_only_risk = not incident.impact.stopped_now
+
+    def _raise_size(self, size: int, incident: Incident) -> None:
+        if size > self.size:
+            self.is_only_risk |= not (self.size or incident.impact.stopped_now)
+            self.size = size
+            self.halved_ms = None
+
+    def include(self, other: KnownOutage, shared_shards: int) -> None:
+        """Add the outage of an incident that has become a part of this one. Up to ``shared_shards`` are in both."""
+        self.is_only_risk = all(each.is_only_risk for each in (self, other) if each.size)
+        self.size += other.size - min(shared_shards, self.size, other.size)
+        self.is_only_risk &= self.size > 0
+        self.shards = other.shards | self.shards
+        self.has_spread &= other.has_spread
+        self.recoveries = max(self.recoveries, other.recoveries)
