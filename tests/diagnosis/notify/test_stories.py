@@ -150,8 +150,7 @@ class OneFaultTests(StoryCase):
     def test_an_outage_rings_once_although_it_joins_the_incident_of_an_earlier_one(self) -> None:
         disks = Fault(Kind.HANGING_DISK, 45, {2: 47.5, 5: 47.5}), Fault(Kind.HANGING_DISK, 77, {1: 108, 5: 108})
         faults = *disks, Fault(Kind.STALL, 100, {2: 155.5})
-        story = Story(10431, 5, faults, silences=(silence(98, 189.5, 2),), has_swim=False)
-        self.assertNotIn(Promise.NO_NEEDLESS_PAGE, {breach.promise for breach in judge(story, play(story))})
+        self.check(Story(10431, 5, faults, silences=(silence(98, 189.5, 2),), has_swim=False))
 
     def test_the_repair_of_an_outage_of_two_incidents_does_not_ring(self) -> None:
         story = story_of(Fault(Kind.CRASH, 10, {2: 90}), Fault(Kind.PARTITION, 47, {1: 70}))
