@@ -556,6 +556,7 @@ class Ownership(ServerTests):
     def test_a_new_incarnation_waits_for_the_end_of_the_old_one_and_fences_it(self) -> None:
         self.patch(second_process, "QUIET_WAIT_S", PATIENCE_S)
         self.patch(second_process, "CERTAIN_AFTER_S", PATIENCE_S)
+        self.patch(publish, "FENCING_MS", 0)
         old = self.connected()
         new = self.node()
         with logged() as lines:

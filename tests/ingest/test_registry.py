@@ -36,6 +36,12 @@ class RegistryTests(TestCase):
     def connect(self, publisher: PublisherId = ONE, next_seq: int = 1, acked_through: int = 0) -> Stream:
         return self.connect_and_mark(publisher, next_seq, acked_through)[0]
 
+    def hold(self, publisher: PublisherId) -> Stream:
+        """Connect a publisher, which then keeps its number for ``FENCING_MS``."""
+        stream = self.connect(publisher)
+        self.registry.fence_earlier(stream)
+        return stream
+
     def connect_and_mark(
         self, publisher: PublisherId = ONE, next_seq: int = 1, acked_through: int = 0
     ) -> tuple[Stream, list[PublisherMark]]:
@@ -344,36 +350,44 @@ class Ownership(RegistryTests):
 
     def test_a_new_incarnation_fences_the_old_one_whose_hello_is_then_refused(self) -> None:
         self.registry.mark_silent(self.connect())
-        stream = self.connect(PublisherId(1, "one", 0xB))
+        stream = self.hold(PublisherId(1, "one", 0xB))
         self.assertFault("FAILED_PRECONDITION", "two processes have the same number and name", self.connect)
         self.assertIs(self.registry.streams[1], stream, "the refused one has changed nothing")
         self.assertEqual(self.ended[stream.known.publisher], [])
 
     def test_a_new_incarnation_fences_an_old_one_that_was_not_connected(self) -> None:
         self.registry.disconnect(self.connect())
-        self.registry.disconnect(self.connect(PublisherId(1, "one", 0xB)))
+        self.registry.disconnect(self.hold(PublisherId(1, "one", 0xB)))
         self.assertFault("FAILED_PRECONDITION", "0x000000000000000a", self.connect)
         self.connect(PublisherId(1, "one", 0xB))
+
+    def test_a_process_that_has_lost_its_connection_returns_after_a_short_lived_second_one(self) -> None:
+        self.registry.disconnect(self.connect())
+        stream = self.connect(PublisherId(1, "one", 0xB))
+        self.assertFault("ALREADY_EXISTS", "another process is connected", self.connect)
+        self.registry.disconnect(stream)
+        self.connect()
 
     def test_a_process_that_the_daemon_has_interrupted_returns_when_a_second_one_has_ended(self) -> None:
         second = PublisherId(1, "one", 0xB)
         self.registry.disconnect(self.connect(), INTERRUPTED)
-        stream = self.connect(second)
+        stream = self.hold(second)
         self.assertFault("ALREADY_EXISTS", "another process is connected", self.connect)
         self.registry.disconnect(stream)
-        self.registry.disconnect(self.connect())
+        self.registry.disconnect(self.hold(ONE))
         self.assertFault("FAILED_PRECONDITION", "replaced", self.connect, second)
 
     def test_a_process_that_has_returned_is_fenced_by_its_next_one(self) -> None:
         self.registry.disconnect(self.connect(), INTERRUPTED)
         self.registry.disconnect(self.connect(PublisherId(1, "one", 0xB)))
         self.registry.disconnect(self.connect())
-        self.connect(PublisherId(1, "one", 0xC))
+        self.hold(PublisherId(1, "one", 0xC))
         self.assertFault("FAILED_PRECONDITION", "replaced", self.connect)
 
-    def test_each_new_incarnation_fences_all_earlier_ones(self) -> None:
-        for incarnation in range(5):
+    def test_a_new_incarnation_fences_all_earlier_ones(self) -> None:
+        for incarnation in range(4):
             self.registry.mark_silent(self.connect(PublisherId(1, "one", incarnation)))
+        self.hold(PublisherId(1, "one", 4))
         for incarnation in range(4):
             self.assertFault("FAILED_PRECONDITION", "replaced", self.connect, PublisherId(1, "one", incarnation))
         self.connect(PublisherId(1, "one", 4))
@@ -459,7 +473,7 @@ class Bounds(RegistryTests):
             stream = self.connect(PublisherId(number % 7, f"n{number % 3}", number))
             self.registry.disconnect(stream)
             self.assertLessEqual(len(self.registry._known.by_id), 5)
-            self.assertLessEqual(len(self.registry._known._latest_by_identity), 5)
+            self.assertLessEqual(len(self.registry._known._unfenced), 5)
 
     def test_connected_publishers_are_not_forgotten(self) -> None:
         streams = [self.connect(PublisherId(node, "n", 1)) for node in range(1, 9)]
@@ -688,13 +702,13 @@ class SimulatedNodeTests(RegistryTests):
         self.registry.disconnect(self.connect())
         self.connect(self.simulated)
         self.registry.disconnect(self.connect())
-        self.connect(replace(ONE, incarnation=0xB))
+        self.hold(replace(ONE, incarnation=0xB))
         self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
 
     def test_it_does_not_keep_a_new_real_process_from_fencing_the_old_one(self) -> None:
         self.registry.disconnect(self.connect())
         self.connect(self.simulated)
-        self.connect(replace(ONE, incarnation=0xB))
+        self.hold(replace(ONE, incarnation=0xB))
         self.assertFault("FAILED_PRECONDITION", "replaced by a newer process", self.connect)
 
     def test_its_second_process_is_refused_but_a_forced_one_replaces_it_at_once(self) -> None:

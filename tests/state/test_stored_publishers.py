@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.windows import Windows
 from tests.support.search import examples, given
 from vizd.daemon.log_service import known_publishers
-from vizd.eventlog.marks import CLOSED, INTERRUPTED, PublisherId, PublisherMark
+from vizd.eventlog.marks import CLOSED, FENCING_MS, INTERRUPTED, PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
 from vizd.ingest.errors import CallError
 from vizd.ingest.registry import Registry
@@ -22,6 +22,7 @@ CALLS = st.lists(
         st.tuples(st.just("send"), st.sampled_from((1, 2)), st.integers(0, 3), st.integers(0, 3), st.integers(0, 2)),
         st.tuples(st.just("disconnect"), st.sampled_from((1, 2)), st.sampled_from((CLOSED, INTERRUPTED))),
         st.tuples(st.just("silence"), st.sampled_from((1, 2))),
+        st.tuples(st.just("hold")),
     ),
     max_size=30,
 )
@@ -43,6 +44,7 @@ class Daemon:
         self.registry = Registry()
         self.positions = StoredPublishers()
         self._windows = Windows()
+        self._now_ms = 0
 
     def do(self, method: str, *arguments: Any) -> list[PublisherMark] | str:
         """Call the method with this name. Return its marks, or the text of its error."""
@@ -51,7 +53,7 @@ class Daemon:
         except CallError as why:
             return f"{why.code}: {why.details}"
         self.registry.record_stored_marks(marks)
-        self.positions.fold(self._windows.make(0, marks=marks))
+        self.positions.fold(self._windows.make(self._now_ms, marks=marks))
         return marks
 
     def connect(self, publisher: PublisherId, next_seq: int, acked_through: int) -> list[PublisherMark]:
@@ -89,9 +91,18 @@ class Daemon:
         stream = self.registry.streams.get(node)
         return self.registry.mark_silent(stream) if stream else []
 
+    def hold(self) -> list[PublisherMark]:
+        """Let the time pass after which the connected processes fence the earlier ones."""
+        self._now_ms += FENCING_MS + 1_000
+        for stream in self.registry.streams.values():
+            if not stream.silent:
+                self.registry.fence_earlier(stream)
+        return []
+
     def restarted(self) -> Daemon:
         """Return a daemon that was restored from a keyframe of this one."""
         daemon = Daemon()
+        daemon._now_ms = self._now_ms
         daemon.positions.restore(list(self.positions.keyframe()))
         for each in known_publishers(daemon.positions):
             daemon.registry.add_stored_publisher(each)
@@ -123,6 +134,17 @@ class StoredPublishersTests(SynchronousTestCase):
         daemon = daemon.restarted()
         daemon.do("connect", first, 1, 0)
         self.assertEqual(daemon.positions.connected(), [first])
+
+    def test_a_process_fences_the_earlier_one_only_after_it_has_held_the_number(self) -> None:
+        first, second = PublisherId(1, "one", 0xA), PublisherId(1, "one", 0xB)
+        daemon = Daemon()
+        daemon.do("connect", first, 1, 0)
+        daemon.do("disconnect", 1)
+        daemon.do("connect", second, 1, 0)
+        self.assertFalse(daemon.positions.is_fenced(first))
+        daemon = daemon.restarted()
+        daemon.do("hold")
+        self.assertTrue(daemon.positions.is_fenced(first))
 
     def test_a_keyframe_says_which_publishers_are_connected(self) -> None:
         daemon = Daemon()

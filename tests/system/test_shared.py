@@ -196,7 +196,8 @@ class SameTests(SharedCase):
         one.wait_for_stats(lambda stats: stats["total_events_received"] == 20)
         with self.assertRaises(grpc.RpcError) as raised:
             one.publisher()
-        self.assertEqual(raised.exception.code(), grpc.StatusCode.FAILED_PRECONDITION)
+        # The first code holds until the successor has had the number for 10 s.
+        self.assertIn(raised.exception.code(), (grpc.StatusCode.ALREADY_EXISTS, grpc.StatusCode.FAILED_PRECONDITION))
         second.emit_all(numbered(20, 1))
         self.assertTrue(second.flush(TIMEOUT_S))
         self.assertEqual(second.stats.streams, 1)

@@ -16,6 +16,7 @@ from vizd.events.watchers import WATCHER, is_stand_in, is_watcher
 
 __all__ = [
     "CLOSED",
+    "FENCING_MS",
     "FORGOTTEN",
     "INTERRUPTED",
     "SILENT",
@@ -33,6 +34,10 @@ __all__ = [
 
 _MAX_NUMBER = 2**64 - 1
 """The highest number that MessagePack can encode."""
+
+FENCING_MS = 10_000
+"""A process locks out the earlier ones of its node when it has held the number for this time. One that was started by
+mistake ends sooner, and the real one may only have lost its connection."""
 
 # Why a publisher is marked as disconnected: the values of ``PublisherMark.end``.
 CLOSED = "closed"
@@ -102,6 +107,16 @@ class PublisherId:
         if self == earlier or self.gives_way_to(earlier):
             return False
         return earlier.is_of_watcher or not self.is_of_watcher
+
+    def waits_for(self, other: PublisherId) -> bool:
+        """Return whether this process is refused while another one with its number and name is connected."""
+        are_real = self.is_node_itself and other.is_node_itself
+        are_simulated = gives_way(self.incarnation) and is_simulated(other.incarnation)
+        return self != other and (are_real or are_simulated)
+
+    def fences_at_once(self, earlier: PublisherId) -> bool:
+        """Return whether the connect of this process fences an earlier one, which would else take the number back."""
+        return self.fences(earlier) and not earlier.waits_for(self)
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,14 +16,14 @@ from typing import Any, NamedTuple
 import grpc
 from twisted.logger import Logger
 
-from vizd.eventlog.marks import CLOSED, INTERRUPTED, PublisherId, PublisherMark
+from vizd.eventlog.marks import CLOSED, FENCING_MS, INTERRUPTED, PublisherId, PublisherMark
 from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.receiver import EventReceiver
 from vizd.ingest.refused_publishers import RefusedPublishers
-from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream, WatcherHasToWait
+from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream, WatcherHasToWait, refusal_mark
 from vizd.ingest.second_process import SecondProcesses
 from vizd.ingest.turns import Turns
 from vizd.util.listening_time import ListeningTime
@@ -95,17 +95,21 @@ class _OpenStreams:
         """:param turns: is told the number of streams."""
         self._turns = turns
         self._calls: dict[Stream, PublishCall] = {}
+        self._held_since_s: dict[Stream, float] = {}
+        """The streams that have not fenced their predecessors yet."""
         self._has_streams = asyncio.Event()
         self._clock = asyncio.get_running_loop().time
         self.listening_time = ListeningTime(self._clock(), MAX_LISTENING_STEP_S)
 
     def add(self, stream: Stream, call: PublishCall) -> None:
         self._calls[stream] = call
+        self._held_since_s[stream] = self._clock()
         self._turns.stream_count = len(self._calls)
         self._has_streams.set()
 
     def remove(self, stream: Stream) -> None:
         del self._calls[stream]
+        self._held_since_s.pop(stream, None)
         self._turns.stream_count = len(self._calls)
 
     def call_of(self, stream: Stream) -> PublishCall | None:
@@ -128,6 +132,18 @@ class _OpenStreams:
             for stream, call in self._calls.items()
             if call.last_message_s is not None and now_s - call.last_message_s > SILENT_AFTER_S
         ]
+
+    def take_established(self) -> list[Stream]:
+        """Return each stream once that has had its number for ``FENCING_MS`` without falling silent."""
+        now_s = self._clock()
+        established = []
+        for stream, since_s in list(self._held_since_s.items()):
+            if stream.silent:
+                self._held_since_s[stream] = now_s
+            elif now_s - since_s >= FENCING_MS / 1_000:
+                del self._held_since_s[stream]
+                established.append(stream)
+        return established
 
 
 def _check_incarnation(hello: Hello, known: KnownPublisher) -> None:
@@ -259,7 +275,10 @@ class PublishCalls:
         elif ending.end == CLOSED and known.publisher.is_of_watcher:
             # A closed stream would count as the end of the node's process.
             ending = _WATCHER_GONE
-        self._append_marks(self._registry.disconnect(stream, ending.end))
+        end_marks = self._registry.disconnect(stream, ending.end)
+        if end_marks:
+            self._second_processes.note_end(known.publisher.node, ago_s=0)
+        self._append_marks(end_marks)
         _logger.info(
             "{name} (node {node}, {peer}) disconnected after {events} events: {why}",
             name=known.publisher.name,
@@ -311,6 +330,9 @@ class PublishCalls:
             raise
         call.stream = stream
         self._streams.add(stream, call)
+        if self._second_processes.take_certainty(publisher):
+            # Its earlier refusals may have no mark: it tries only every few seconds, and their marks are limited.
+            marks.insert(0, refusal_mark(publisher))
         self._append_marks(marks)
         _logger.info("{name} (node {node}, {peer}) connected", name=publisher.name, node=publisher.node, peer=call.peer)
         _check_incarnation(hello, stream.known)
@@ -387,11 +409,15 @@ class PublishCalls:
         self._receiver.resume_streams()
 
     async def mark_silent_nodes(self) -> None:
-        """Mark each node as disconnected that has sent nothing for ``SILENT_AFTER_S``. Runs until it is cancelled."""
+        """Mark the nodes that have sent nothing for ``SILENT_AFTER_S``, and fence replaced ones. Runs for ever."""
         while True:
             await self._streams.wait_for_check()
             for stream in self._streams.find_silent():
+                if not stream.silent:
+                    self._second_processes.note_end(stream.known.publisher.node, ago_s=SILENT_AFTER_S)
                 self._append_marks(self._registry.mark_silent(stream))
+            for stream in self._streams.take_established():
+                self._registry.fence_earlier(stream)
 
     def stop_reading(self) -> None:
         """Refuse new calls, and read nothing more from open ones. They stay open for their last acks."""

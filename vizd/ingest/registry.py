@@ -3,10 +3,10 @@
 A publisher is an *incarnation*: one process of a node. It numbers its events with consecutive *seqs*. The rules are in
 ``docs/reference/grpc.md``, "Order" and "One publisher per node", and a violation raises ``CallError``.
 
-A node's process keeps its number while it sends. When it has ended or fallen silent, the next incarnation *fences* it:
-it may then not connect again. A process whose stream a daemon has ended is not fenced: after a restart of the daemon, a
-second process can connect first, and must not lock it out. A *watcher* is a process that observes a node from outside,
-and publishes for it while the node itself does not.
+A node's process keeps its number while it sends. When it has ended or fallen silent, the next incarnation gets the
+number. After ``FENCING_MS``, that one *fences* the earlier ones: they may then not connect again. A process whose
+stream a daemon has ended is not fenced: after a restart of the daemon, a second process can connect first, and must not
+lock it out. A *watcher* is a process that observes a node from outside, and publishes for it while the node does not.
 
 The registry uses no gRPC, threads or clock. Methods that change the state of a stream return *marks*: records of the
 change, which the caller appends to the log.
@@ -17,7 +17,6 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, Identity, PublisherId, PublisherMark
-from vizd.events.simulations import gives_way, is_simulated
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import CallError, StatusName
 
@@ -34,6 +33,7 @@ __all__ = [
     "Totals",
     "WatcherHasToWait",
     "check_number_is_free",
+    "refusal_mark",
 ]
 
 MAX_SEQ = 2**53 - 1
@@ -50,6 +50,11 @@ MAX_LOST = 2**60
 the sums in 64 bits. Beyond it each loss counts as one event."""
 
 
+def refusal_mark(publisher: PublisherId) -> PublisherMark:
+    """Return the mark which records that a publisher was refused. Its range of seqs is empty: it has no events."""
+    return PublisherMark(publisher, first_seq=1, last_seq=0, refused=True)
+
+
 class IdentityTaken(CallError):
     """Another process uses the node number or the identity of this one.
 
@@ -58,8 +63,7 @@ class IdentityTaken(CallError):
 
     def __init__(self, code: StatusName, details: str, publisher: PublisherId) -> None:
         super().__init__(code, details)
-        # The range of seqs is empty, because the mark has no events.
-        self.mark = PublisherMark(publisher, first_seq=1, last_seq=0, refused=True)
+        self.mark = refusal_mark(publisher)
 
 
 class EarlierProcessRuns(IdentityTaken):
@@ -110,9 +114,7 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId, *, is_f
             " cannot use this number: give each node its own number",
             publisher,
         )
-    are_real = publisher.is_node_itself and connected.is_node_itself
-    are_simulated = gives_way(publisher.incarnation) and is_simulated(connected.incarnation)
-    if publisher != connected and (are_real or are_simulated):
+    if publisher.waits_for(connected):
         if is_fenced:
             raise _fenced_error(publisher)
         raise EarlierProcessRuns(publisher, progress)
@@ -241,11 +243,20 @@ class _KnownPublishers:
 
     def __init__(self) -> None:
         self.by_id: OrderedDict[PublisherId, KnownPublisher] = OrderedDict()
-        self._latest_by_identity: dict[Identity, KnownPublisher] = {}
+        self._unfenced: dict[Identity, dict[PublisherId, KnownPublisher]] = {}
 
-    def latest(self, identity: Identity) -> KnownPublisher | None:
-        """Return the incarnation with this identity that connected last."""
-        return self._latest_by_identity.get(identity)
+    def fence(self, publisher: PublisherId, is_replaced: Callable[[PublisherId], bool]) -> None:
+        """Fence the incarnations with the number and the name of a publisher that it replaces."""
+        for identity in publisher.rival_identities:
+            for known in list(self._unfenced.get(identity, {}).values()):
+                if not known.is_interrupted and is_replaced(known.publisher):
+                    known.fenced = True
+                    self._drop_unfenced(known.publisher)
+
+    def _drop_unfenced(self, publisher: PublisherId) -> None:
+        unfenced = self._unfenced.get(publisher.identity, {})
+        if unfenced.pop(publisher, None) and not unfenced:
+            del self._unfenced[publisher.identity]
 
     def add(self, known: KnownPublisher, streams: Iterable[Stream]) -> None:
         """Add an incarnation. Beyond the limit, remove the one that connected longest ago.
@@ -254,7 +265,8 @@ class _KnownPublishers:
         """
         publisher = known.publisher
         self.by_id[publisher] = known
-        self._latest_by_identity[publisher.identity] = known
+        if not known.fenced:
+            self._unfenced.setdefault(publisher.identity, {})[publisher] = known
         if len(self.by_id) <= MAX_KNOWN:
             return
         needed = {publisher, *(stream.known.publisher for stream in streams)}
@@ -265,7 +277,10 @@ class _KnownPublishers:
     def note_connect(self, publisher: PublisherId) -> None:
         """Make a known incarnation the one that connected last."""
         self.by_id.move_to_end(publisher)
-        self._latest_by_identity[publisher.identity] = self.by_id[publisher]
+        # A watcher can connect again after it was fenced.
+        known = self.by_id[publisher]
+        known.fenced = False
+        self._unfenced.setdefault(publisher.identity, {})[publisher] = known
 
     def remove_node(self, node: int) -> None:
         """Remove all incarnations with this node number."""
@@ -274,9 +289,8 @@ class _KnownPublishers:
             self._remove(publisher)
 
     def _remove(self, publisher: PublisherId) -> None:
-        known = self.by_id.pop(publisher)
-        if self.latest(publisher.identity) is known:
-            del self._latest_by_identity[publisher.identity]
+        del self.by_id[publisher]
+        self._drop_unfenced(publisher)
 
 
 class Registry:
@@ -353,6 +367,12 @@ class Registry:
         marks.append(self._mark(known, lost=lost, version=version))
         return stream, marks
 
+    def fence_earlier(self, stream: Stream) -> None:
+        """Fence the earlier incarnations of a node, because this stream has had its number for ``FENCING_MS``."""
+        if self._is_current(stream):
+            publisher = stream.known.publisher
+            self._known.fence(publisher, publisher.fences)
+
     def _is_fenced(self, publisher: PublisherId) -> bool:
         known = self._known.by_id.get(publisher)
         # A watcher may publish for a node again after the node has replaced it.
@@ -377,11 +397,8 @@ class Registry:
         return known
 
     def _replace_stream(self, publisher: PublisherId, previous: Stream | None) -> list[PublisherMark]:
-        """Fence the last incarnation with this number and name, end ``previous``, and return the marks for its end."""
-        for identity in publisher.rival_identities:
-            latest = self._known.latest(identity)
-            if latest and publisher.fences(latest.publisher) and not latest.is_interrupted:
-                latest.fenced = True
+        """Fence the incarnations that would not wait for this one, end ``previous``, and return the marks for that."""
+        self._known.fence(publisher, publisher.fences_at_once)
         if previous is None:
             return []
 

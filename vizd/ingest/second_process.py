@@ -36,6 +36,21 @@ class SecondProcesses:
 
     def __init__(self) -> None:
         self._first_hello_s: dict[PublisherId, float] = {}
+        self._certain: set[PublisherId] = set()
+        """Those of them that had been refused for ``CERTAIN_AFTER_S`` when the earlier process ended."""
+
+    def note_end(self, node: int, ago_s: float) -> None:
+        """Note that the process which had the number of a node has ended this many seconds ago."""
+        latest_s = asyncio.get_running_loop().time() - ago_s - CERTAIN_AFTER_S
+        for publisher, first_s in self._first_hello_s.items():
+            if publisher.node == node and first_s <= latest_s:
+                self._certain.add(publisher)
+
+    def take_certainty(self, publisher: PublisherId) -> bool:
+        """Return whether a publisher that has just got its number was a second process, and no restart."""
+        is_certain = publisher in self._certain
+        self._certain.discard(publisher)
+        return is_certain
 
     async def connect[Result](self, publisher: PublisherId, attempt: Callable[[], Awaitable[Result]]) -> Result:
         """Return the result of ``attempt``, which is repeated while the earlier process may be about to end.
@@ -70,7 +85,9 @@ class SecondProcesses:
         """Return for how many seconds this process has been refused."""
         if publisher not in self._first_hello_s:
             if len(self._first_hello_s) >= MAX_KNOWN:
-                del self._first_hello_s[next(iter(self._first_hello_s))]
+                oldest = next(iter(self._first_hello_s))
+                del self._first_hello_s[oldest]
+                self._certain.discard(oldest)
             self._first_hello_s[publisher] = now_s
             _logger.info(
                 "a new process of {name} (node {node}) waits until the connected one has ended",

@@ -5,11 +5,11 @@ one run of a node's process, also called an *incarnation*. It numbers its events
 ``Hello`` says from which seq on it has to send them. After a restart, the ingest fills its registry from this fold.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 import msgspec
 
-from vizd.eventlog.marks import Identity, PublisherId, PublisherMark
+from vizd.eventlog.marks import FENCING_MS, Identity, PublisherId, PublisherMark
 from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
 from vizd.state.snapshots import CopiedDict, Entries
@@ -26,6 +26,7 @@ class StoredPublisher(msgspec.Struct, array_like=True):
     :ivar connected: its stream is open.
     :ivar fenced: a newer process of the same node has replaced it.
     :ivar is_interrupted: a daemon has ended its last stream. It may still run, so the next process does not fence it.
+    :ivar fences_ms: when it will have had its number for long enough to fence the earlier processes; else 0.
     """
 
     stored_through: int
@@ -34,6 +35,7 @@ class StoredPublisher(msgspec.Struct, array_like=True):
     connected: bool = True
     fenced: bool = False
     is_interrupted: bool = False
+    fences_ms: int = 0
 
 
 class _Known(msgspec.Struct, array_like=True, tag="known"):
@@ -55,8 +57,9 @@ class StoredPublishers:
 
     def __init__(self) -> None:
         self._known: CopiedDict[PublisherId, StoredPublisher] = CopiedDict(tuple[PublisherId, StoredPublisher])
-        self._newest_processes: dict[Identity, PublisherId] = {}
-        """The newest process of each identity."""
+        self._unfenced: dict[Identity, set[PublisherId]] = {}
+        self._fencing: set[PublisherId] = set()
+        """The incarnations that have a ``fences_ms``."""
         self._to_restate: set[PublisherId] = set()
 
     def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
@@ -88,9 +91,11 @@ class StoredPublishers:
         """Process the next window of the log."""
         for mark in window.marks:
             if mark.is_of_stream:
-                self._fold_mark(mark)
+                self._fold_mark(mark, window.end_ms)
+        if self._fencing:
+            self._fence_due(window.end_ms)
 
-    def _fold_mark(self, mark: PublisherMark) -> None:
+    def _fold_mark(self, mark: PublisherMark, now_ms: int) -> None:
         publisher = mark.publisher
         stored: StoredPublisher | None = self._known.get(publisher)
         if stored is None:
@@ -98,7 +103,8 @@ class StoredPublishers:
         elif mark.connected:
             # Move it to the end, to keep the order of the connects.
             self._known[publisher] = self._known.pop(publisher)
-            self._set_newest_process(publisher, stored)
+        if mark.connected:
+            self._process_connect(publisher, stored, now_ms)
 
         if mark.restated:
             self._to_restate.discard(publisher)
@@ -123,11 +129,11 @@ class StoredPublishers:
         # In the first mark of an incarnation, ``last_seq`` is ``Hello.acked_through``.
         stored = StoredPublisher(stored_through=mark.last_seq, accounted_through=mark.last_seq)
         self._known[publisher] = stored
-        if mark.connected or publisher.identity not in self._newest_processes:
-            self._set_newest_process(publisher, stored)
-        else:
+        if not mark.connected and publisher.identity in self._unfenced:
             # This is a late mark of a process that another one has replaced.
             stored.fenced = True
+        else:
+            self._unfenced.setdefault(publisher.identity, set()).add(publisher)
         return stored
 
     def _evict_one(self) -> None:
@@ -136,18 +142,47 @@ class StoredPublishers:
         disconnected = (publisher for publisher, stored in self._known.items() if not stored.connected)
         evicted = next(disconnected, oldest)
         del self._known[evicted]
-        identity = evicted.identity
-        if self._newest_processes.get(identity) == evicted:
-            del self._newest_processes[identity]
+        self._fencing.discard(evicted)
+        self._drop_unfenced(evicted)
 
-    def _set_newest_process(self, publisher: PublisherId, stored: StoredPublisher) -> None:
-        """Make this the newest process with its node number and name, and fence the previous one."""
-        for identity in publisher.rival_identities:
-            previous = self._newest_processes.get(identity)
-            if previous is not None and publisher.fences(previous) and not self._known[previous].is_interrupted:
-                self._known[previous].fenced = True
-        self._newest_processes[publisher.identity] = publisher
+    # Fencing, as in the registry.
+
+    def _process_connect(self, publisher: PublisherId, stored: StoredPublisher, now_ms: int) -> None:
         stored.fenced = False
+        stored.fences_ms = now_ms + FENCING_MS
+        self._fencing.add(publisher)
+        self._unfenced.setdefault(publisher.identity, set()).add(publisher)
+
+        def is_replaced(earlier: PublisherId) -> bool:
+            # A daemon that has lost its claim can't mark the end of a stream, which must not seem open for longer.
+            return publisher.fences_at_once(earlier) or (publisher.fences(earlier) and self._known[earlier].connected)
+
+        self._fence(publisher, is_replaced)
+
+    def _fence_due(self, now_ms: int) -> None:
+        for publisher in list(self._fencing):
+            stored = self._known[publisher]
+            has_number = stored.connected and not stored.fenced
+            if has_number and now_ms < stored.fences_ms:
+                continue
+            stored.fences_ms = 0
+            self._fencing.remove(publisher)
+            if has_number:
+                self._fence(publisher, publisher.fences)
+
+    def _fence(self, publisher: PublisherId, is_replaced: Callable[[PublisherId], bool]) -> None:
+        """Fence the incarnations with the number and the name of a publisher that it replaces."""
+        for identity in publisher.rival_identities:
+            for earlier in list(self._unfenced.get(identity, ())):
+                if not self._known[earlier].is_interrupted and is_replaced(earlier):
+                    self._known[earlier].fenced = True
+                    self._drop_unfenced(earlier)
+
+    def _drop_unfenced(self, publisher: PublisherId) -> None:
+        unfenced = self._unfenced.get(publisher.identity, set())
+        unfenced.discard(publisher)
+        if not unfenced:
+            self._unfenced.pop(publisher.identity, None)
 
     # Keyframes.
 
@@ -166,4 +201,6 @@ class StoredPublishers:
         self._known.update(known)
         for publisher, stored in known:
             if not stored.fenced:
-                self._newest_processes[publisher.identity] = publisher
+                self._unfenced.setdefault(publisher.identity, set()).add(publisher)
+            if stored.fences_ms:
+                self._fencing.add(publisher)
