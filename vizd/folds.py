@@ -132,7 +132,6 @@ class Folds:
             election_ms=thresholds.values_of(ShardWithoutLeader)["after_s"] * 1_000,
             forget_after_ms=thresholds.forget_after_ms,
             replication_factor=thresholds.replication_factor,
-            is_silenced=self._is_silenced,
         )
         self.storage = Storage(self.cluster)
         self.insight = Insight(self.cluster, thresholds)
@@ -143,9 +142,6 @@ class Folds:
 
     def _is_member(self, node: int) -> bool:
         return node in self.cluster.members
-
-    def _is_silenced(self, node: int) -> bool:
-        return any(not silence.nodes or node in silence.nodes for silence in self.silences.current)
 
     def _disk_lasts_s(self, node: int, second: int) -> int | None:
         space = self.cluster.shards.disks.probes.free_space(node)

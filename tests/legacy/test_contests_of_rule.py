@@ -25,8 +25,9 @@ def displaced_cluster() -> ScriptedCluster:
 class ContestsOfRuleTests(SynchronousTestCase):
     def test_a_node_stays_displaced_until_it_is_back(self) -> None:
         cluster = displaced_cluster()
-        # 2.0.0 did not store when the node ended. Only a planned move needs that.
-        contests = {3: msgspec.structs.replace(cluster.folds.cluster.members.contests.by_node[3], ended_ms=0)}
+        # 2.0.0 did not store when the node ended, nor when its number was taken.
+        contest = cluster.folds.cluster.members.contests.by_node[3]
+        contests = {3: msgspec.structs.replace(contest, ended_ms=0, taken_ms=0)}
         cluster.start_from(PARTS)
         self.assertEqual(cluster.folds.cluster.members.contests.by_node, contests)
         cluster.wait(600)

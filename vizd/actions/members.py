@@ -23,6 +23,7 @@ class ClusterMember:
     :ivar is_talking: the daemon receives messages from it.
     :ivar heard_ms_ago: the time since the log last recorded it; ``None`` if it has never published.
     :ivar displaced: the node whose number it has taken, if it was refused while that node still sent data.
+    :ivar is_displaced: it is such a node. The process that has its number may have the same name.
     """
 
     publisher: PublisherId
@@ -30,6 +31,7 @@ class ClusterMember:
     is_talking: bool
     heard_ms_ago: int | None = None
     displaced: ClusterMember | None = None
+    is_displaced: bool = False
 
     @property
     def names(self) -> tuple[str, str, str]:

@@ -39,7 +39,7 @@ class RemovalActions:
         request = ForgetNode(id=new_request_id(), by=caller.name, publisher=member.publisher, label=member.label)
         await self._store.store(request, caller)
         # The node may have connected in the meantime, also to another daemon. Then the request has had no effect.
-        if any(remaining.is_same_node(member) for remaining in self._list_members()):
+        if not member.is_displaced and any(remaining.is_same_node(member) for remaining in self._list_members()):
             raise _still_sending(member)
         _logger.info(
             "{label} (node {node}) is forgotten at the request of {peer}",

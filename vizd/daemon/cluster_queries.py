@@ -87,7 +87,10 @@ class ClusterQueries:
             displaced = None
             if former_process := cluster.members.contests.displaced_process(node):
                 label, _ = contrasting_names(node, former_process.name, status.name)
-                displaced = ClusterMember(former_process, label, is_talking=False)
+                displaced = ClusterMember(former_process, label, is_talking=False, is_displaced=True)
+            elif cluster.members.deaths.is_displaced(node):
+                former_process = PublisherId(node, status.name or "", cluster.members.deaths.by_node[node].incarnation)
+                displaced = ClusterMember(former_process, status.label, is_talking=False, is_displaced=True)
             incarnation = cluster.members.incarnation(node) or 0
             member = ClusterMember(
                 publisher=PublisherId(node, status.name or "", incarnation),

@@ -22,7 +22,6 @@ class ClusterTests(SynchronousTestCase):
             election_ms=3_000,
             forget_after_ms=Thresholds().forget_after_ms,
             replication_factor=None,
-            is_silenced=lambda node: False,
         )
 
     def fold(self, at_ms: int, marks: tuple[PublisherMark, ...] = ()) -> None:

@@ -23,6 +23,7 @@ from vizd.diagnosis.findings.rule import Rule, is_engine_stopped
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.contests import Contest
+from vizd.diagnosis.verdicts.nodes.deaths import Death
 from vizd.diagnosis.verdicts.nodes.node_evidence import FormerMember, Member
 from vizd.diagnosis.verdicts.nodes.reports import EndedReport, Report
 from vizd.diagnosis.verdicts.nodes.token_refusals import TokenRefusals
@@ -107,6 +108,7 @@ class Evidence(msgspec.Struct, omit_defaults=True):
     flush_triggers: list[Trigger] = []
     elections: list[tuple[int, int]] = []
     contests: list[tuple[int, Contest]] = []
+    deaths: list[tuple[int, Death]] = []
 
     def extend(self, other: Evidence) -> None:
         """Append the rows of ``other`` to each table."""
@@ -208,6 +210,7 @@ def _evidence_contents(cluster: Cluster, history: StoredHistory, packed_reports:
         "members": cluster.members.rows(),
         "former": list(cluster.members.former.items()),
         "contests": list(cluster.members.contests.by_node.items()),
+        "deaths": list(cluster.members.deaths.by_node.items()),
         "probes": list(cluster.shards.disks.probes.evidence.items()),
         "disks": [(node, copy(disk)) for node, disk in cluster.shards.disks.evidence.items()],
         "client_writes": cluster.client_writes.rows(),
@@ -313,6 +316,7 @@ def _restore_cluster(cluster: Cluster, stored: StoredInsight) -> None:
     cluster.members.reports.restore(evidence.reports, evidence.ended_reports, packed_reports)
     cluster.members.restore(evidence.members, evidence.former)
     cluster.members.contests.by_node.update(evidence.contests)
+    cluster.members.deaths.by_node.update(evidence.deaths)
     cluster.shards.disks.probes.evidence.update(evidence.probes)
     cluster.client_writes.restore(evidence.client_writes)
     cluster.spans.restore(evidence.open_spans, evidence.flush_triggers)

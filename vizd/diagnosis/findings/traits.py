@@ -60,3 +60,8 @@ class Traits:
     delays_leader: bool = False
     is_forecast: bool = False
     course: str = ""
+
+    @property
+    def is_of_missing_node(self) -> bool:
+        """Whether its problems are nodes that do not work, even if a process is connected with their number."""
+        return self.is_absence or self.explains_absence or self.is_displacement

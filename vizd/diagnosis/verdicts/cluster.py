@@ -5,7 +5,7 @@ A window has events, and marks: notes on what happened to the streams of the pub
 members and the shards from this fold.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from vizd.diagnosis.verdicts.event import Event, LogTime, group_by_mark, read_event
@@ -74,20 +74,18 @@ class Cluster:
         election_ms: int,
         forget_after_ms: int,
         replication_factor: int | None,
-        is_silenced: Callable[[int], bool],
     ) -> None:
         """
         :param election_ms: a shard that has had no leader for this time takes no writes.
         :param forget_after_ms: a node that is away for this time is not a member any more, unless it is still needed.
         :param replication_factor: the number of replicas of each shard; ``None``: it is inferred.
-        :param is_silenced: returns whether a silence covers a node, as of the previous window.
         """
         self.coverage = coverage
         self.timeline = timeline
         self.time = LogTime()
         self.history = StatusHistory()
         self.statuses = Statuses(on_change=self.history.append)
-        self.members = Members(self.time, self.statuses, coverage, forget_after_ms, is_silenced)
+        self.members = Members(self.time, self.statuses, coverage, forget_after_ms)
         self.client_writes = ClientWrites(self.time, self.statuses, self.members)
         self.shards = Shards(
             time=self.time,

@@ -9,6 +9,7 @@ import { sortedBy } from "./lists.js";
 /** By rule, a fault of a node that is up. A row has room for about 11 characters. */
 const WORDS = {
   "restart-loop": "restarts",
+  "start-failing": "no start",
   "fsync-stopped": "no fsyncs",
   "fsync-slow": "slow fsyncs",
   "disk-hanging": "disk hangs",

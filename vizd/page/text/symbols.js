@@ -17,6 +17,7 @@ export const SYMBOLS = {
   "node-suspected": "suspect",
   "swim-flapping": "suspect",
   "restart-loop": "dead",
+  "start-failing": "dead",
   "two-processes": "suspect",
   "node-displaced": "dead",
   "node-silent": "nodata",

@@ -122,6 +122,17 @@ class Membership:
             for_ms = self._context.rng.uniform(*_CRASHED_MS)
         self._end_process(node, for_ms, then, crashed=True)
 
+    def hang_start(self, node: int, down_ms: float, for_ms: float) -> None:
+        """Kill the process of ``node``. A new one connects after ``down_ms``, and joins only after ``for_ms``."""
+
+        def connect() -> None:
+            self.down_nodes.discard(node)
+            self._add_for(self._cut_off_nodes, {node}, for_ms - down_ms - 1)
+
+        if node not in self.down_nodes:
+            self.crash(node, for_ms)
+            self._context.scheduler.after(down_ms, connect)
+
     def leave(self, node: int, for_ms: float | None = None) -> None:
         """Restart ``node`` in an orderly way: it gives up its shards, reports that it leaves, and returns later.
 

@@ -21,6 +21,7 @@ _MIN_TRANSFER_INTERVAL_MS = 200
 _CRASHES = 5
 _QUICK_RESTART_MS = 500
 _CRASH_INTERVAL_MS = 6_000
+_HANGING_START_MS = 80_000
 _FLAPS = 6
 _FLAP_INTERVAL_MS = 8_000
 """Longer than one suspicion, so that the node is seen alive between two of them."""
@@ -70,6 +71,10 @@ def _crash_repeatedly(cluster: ScenarioCluster) -> None:
     crash = partial(cluster.membership.crash, cluster.busiest_leader(), for_ms=_QUICK_RESTART_MS)
     for index in range(_CRASHES):
         cluster.context.scheduler.after(index * _CRASH_INTERVAL_MS, crash)
+
+
+def _hang_start(cluster: ScenarioCluster) -> None:
+    cluster.membership.hang_start(cluster.busiest_leader(), down_ms=_QUICK_RESTART_MS, for_ms=_HANGING_START_MS)
 
 
 def _freeze(cluster: ScenarioCluster) -> None:
@@ -147,6 +152,14 @@ SCENARIOS: Mapping[str, Scenario] = {
         first_ms=5_000,
         every_ms=10 * MINUTE_MS,
         findings=("restart-loop",),
+        min_nodes=3,
+    ),
+    "hanging-start": repeated_fault(
+        _hang_start,
+        f"one node crashes, and its next start hangs: it is connected, and joins after {time_text(_HANGING_START_MS)}",
+        first_ms=5_000,
+        every_ms=10 * MINUTE_MS,
+        findings=("start-failing", "node-suspected", "fsync-stopped"),
         min_nodes=3,
     ),
     "node-freeze": repeated_fault(

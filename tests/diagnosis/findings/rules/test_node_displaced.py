@@ -48,12 +48,8 @@ class NodeDisplacedTests(ScriptedTests):
             incident.advice[1], Advice("Only if other replaces db-3 for good, accept that.", "vizctl forget db-3")
         )
 
-    def displace_in_silence(self, silenced: int = 3) -> None:
-        self.cluster.send(marks=[SilenceRequest(60_000, (silenced,)).to_mark()])
+    def test_a_move_is_accepted_when_another_member_sees_it_alive(self) -> None:
         self.displace()
-
-    def test_a_move_in_a_silence_is_accepted_when_another_member_sees_it_alive(self) -> None:
-        self.displace_in_silence()
         self.cluster.report("Alive", [3], by=[1], restated=True)
         self.cluster.report("Alive", [3], by=[3])
         self.cluster.wait(2)
@@ -63,7 +59,6 @@ class NodeDisplacedTests(ScriptedTests):
         self.assertFalse(self.is_open())
 
     def move_with_reports_before_the_connect(self, *kinds: str, wait_s: int = 11) -> None:
-        self.cluster.send(marks=[SilenceRequest(60_000, (3,)).to_mark()])
         self.refuse()
         self.cluster.close(3)
         for kind in kinds:
@@ -80,9 +75,9 @@ class NodeDisplacedTests(ScriptedTests):
         self.move_with_reports_before_the_connect("Suspect", "Alive", "Suspect")
         self.assertTrue(self.is_open())
 
-    def test_such_a_report_may_be_about_the_old_process_unless_that_was_missed(self) -> None:
+    def test_such_a_report_counts_even_if_the_old_process_was_never_missed(self) -> None:
         self.move_with_reports_before_the_connect("Alive")
-        self.assertTrue(self.is_open())
+        self.assertFalse(self.is_open())
 
     def test_a_miss_that_arrives_after_the_connect_takes_the_acceptance_back(self) -> None:
         self.move_with_reports_before_the_connect("Suspect", "Alive", wait_s=2)
@@ -90,14 +85,14 @@ class NodeDisplacedTests(ScriptedTests):
         self.cluster.wait(12)
         self.assertTrue(self.is_open())
 
-    def test_a_silence_for_another_node_accepts_nothing(self) -> None:
-        self.displace_in_silence(silenced=2)
-        self.cluster.report("Alive", [3], by=[1])
+    def test_a_silence_accepts_nothing(self) -> None:
+        self.cluster.send(marks=[SilenceRequest(60_000, (3,)).to_mark()])
+        self.displace()
         self.cluster.wait(120)
         self.assertTrue(self.is_open())
 
     def test_a_move_is_not_accepted_if_the_old_name_is_refused_again(self) -> None:
-        self.displace_in_silence()
+        self.displace()
         self.cluster.report("Alive", [3], by=[1])
         self.refuse(PublisherId(3, "db-3", 2))
         self.cluster.wait(120)

@@ -19,6 +19,7 @@ MODULES = (
     "flush",
     "lost_writes",
     "membership",
+    "start_failing",
     "two_processes",
     "node_displaced",
     "publisher_streams",

@@ -87,7 +87,7 @@ class NodeSuspected(_NodeStateRule):
 
 
 class NodeDead(_NodeStateRule):
-    """A node is dead or unreachable. A node that sends data is neither, whatever Swim reports."""
+    """A node is dead or unreachable. A new process ends the finding only when the node is back."""
 
     name = "node-dead"
     severity = "critical"
@@ -105,13 +105,26 @@ class NodeDead(_NodeStateRule):
         "A node is `dead` or `unreachable`: it sends no data, and Swim has confirmed that it does not answer;"
         " or it is watched, and its port has been closed for 5 s."
     )
-    closes_when = "It sends data again, has left, or is forgotten; or the nodes that confirmed it withdraw this."
+    closes_when = (
+        "It is [back](verdicts.md#when-a-node-is-back), has left, or is forgotten; or the nodes that confirmed it"
+        " withdraw this."
+    )
     limitations = "An unreachable node may still run, cut off from both the daemon and the other nodes."
     state = "dead"
     finding_texts: ClassVar = {
         DEAD: "was confirmed dead",
         UNREACHABLE: "does not answer: it is down, frozen or cut off",
     }
+
+    def process_node_status(self, status: NodeStatus) -> None:
+        if status.state == self.state or not self.cluster.members.deaths.is_still_down(status.node):
+            super().process_node_status(status)
+
+    def process_second(self) -> None:
+        # A successor can turn out to work without a new status.
+        for node in [case.subject["node"] for case in self.cases.by_key.values()]:
+            if node in self.cluster.statuses.nodes and self.cluster.members.is_talking(node):
+                self.process_node_status(self.cluster.statuses.nodes[node])
 
 
 class _Suspicion(NamedTuple):

@@ -13,6 +13,9 @@ from vizd.eventlog.marks import PublisherMark
 
 __all__ = ["NodeDisplaced"]
 
+_STARTING_MS = 15_000
+"""If Swim no longer probes a node, its twin gets this time to work. With ``after_s``, a page is still in time."""
+
 
 class NodeDisplaced(Rule):
     """A node has ended, and a process that the daemon had refused publishes with its number."""
@@ -38,15 +41,15 @@ class NodeDisplaced(Rule):
         check="Look at the <log of {former}|logs of the nodes that were gone> around {since}.",
     )
     opens_when = (
-        "A process with another name was refused while a node still sent data. The node then ended without a leave,"
-        " and that process has had its number for `after_s`."
+        "A process was refused while a node still sent data. The node then ended without a leave, and that process has"
+        " had its number for `after_s`. If both have the same name, it must have been refused for 10 s, and the other"
+        " members must have confirmed the death."
     )
     closes_when = (
-        "The node connects again, a further name replaces it, or an operator forgets it by its name. Or the process has"
-        " taken the number in a silence for the node, and another member has seen that number `Alive` again. The"
-        " finding returns if the node's name is refused after that."
+        "The node is [back](verdicts.md#when-a-node-is-back), a further name replaces it, or an operator forgets it by"
+        " its name. The finding returns if the node's name is refused after that."
     )
-    limitations = "A name that first connects after the end of a node is taken for its replacement."
+    limitations = "A process that first connects after the end of a node is taken for its restart or its replacement."
     kinds = ("Swim.Leave", "Swim.Alive")
     inputs = ("Hello",)
     thresholds = (after_s(10),)
@@ -64,16 +67,35 @@ class NodeDisplaced(Rule):
         self._judge_node(event.data["node"])
 
     def process_second(self) -> None:
-        for node in self.cluster.members.contests.by_node:
+        members = self.cluster.members
+        with_cases = [case.subject["node"] for case in self.cases.by_key.values()]
+        for node in sorted({*members.contests.by_node, *members.deaths.by_node, *with_cases}):
             self._judge_node(node)
 
     def _judge_node(self, node: int) -> None:
         members = self.cluster.members
         contest = members.contests.by_node.get(node)
-        if contest is None or not contest.is_owner_missing:
+        if contest is not None and contest.is_owner_missing:
+            self._report_rival(node, contest.owner.name)
+        elif members.deaths.is_displaced(node) and not self._may_be_starting(node):
+            self._report_twin(node)
+        else:
             self.cases.end_condition({"node": node})
-            return
-        name = contest.owner.name
-        former, rival = contrasting_names(node, name, members[node].name)
+
+    def _may_be_starting(self, node: int) -> bool:
+        """Return whether a twin may be a new process that still starts, while nothing speaks against the node."""
+        death = self.cluster.members.deaths.by_node[node]
+        has_evidence = death.confirmed_ms or death.has_twin_worked
+        return not has_evidence and self.cluster.time.now_ms - death.since_ms < _STARTING_MS
+
+    def _report_rival(self, node: int, name: str) -> None:
+        former, rival = contrasting_names(node, name, self.cluster.members[node].name)
         detail = f"{name} has ended without a leave, and {rival}, which was refused before, has taken its number."
         self.cases.report_condition({"node": node}, detail, values={"former": former, "rival": rival})
+
+    def _report_twin(self, node: int) -> None:
+        member = self.cluster.members[node]
+        label = self.cluster.members.labels[node]
+        detail = f"{member.name} has ended without a leave, and a process with the same name has taken its number."
+        values = {"former": label, "rival": f"a second {label}"}
+        self.cases.report_condition({"node": node}, detail, values=values, since_ms=member.process_ms)

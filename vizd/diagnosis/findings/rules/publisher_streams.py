@@ -90,7 +90,7 @@ class NodeMissing(Rule):
         " have sent data before, or are in `--watch`. After all nodes have left, a finding also opens for a node that"
         f" is still away {duration_text(PLANNED_START_MS)} after the first node has returned."
     )
-    closes_when = "It sends data again, is dead or unreachable (`node-dead`), leaves, or is forgotten."
+    closes_when = "It is back, is dead or unreachable (`node-dead`), leaves, or is forgotten."
     limitations = "The node may be running, and only be unable to reach the daemon."
     inputs = ("Hello",)
     thresholds = (
@@ -125,6 +125,9 @@ class NodeMissing(Rule):
 
     def _judge_node(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
+        # A successor that does not work yet is no return.
+        if self.cluster.members.deaths.is_still_down(status.node) and self.cases.is_problem(subject):
+            return
         is_overdue = self._is_overdue(status.node)
         if status.state in (FORGOTTEN, "dead") or not (is_overdue or self._is_missing(status)):
             self.cases.close_case(subject)

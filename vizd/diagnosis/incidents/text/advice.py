@@ -4,7 +4,7 @@ The advice about nodes that are not up comes from ``node_advice``. Most other ad
 """
 
 import shlex
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from typing import NamedTuple
 
 from vizd.diagnosis.findings.rule import Guidance, Rule
@@ -73,7 +73,7 @@ def present_advice(
     actions = [
         *_ending_actions(cluster, outages),
         *node_actions(cluster, missed, sides, lost),
-        *_shard_actions(cluster, outages),
+        *_shard_actions(cluster, outages, explained_nodes),
         *_progress_checks(cluster, outages),
     ]
 
@@ -266,8 +266,11 @@ def _progress_checks(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Itera
         yield Advice(f"Check the CPU load of the replicas, and whether one has restarted. {_SEE_TROUBLESHOOTING}")
 
 
-def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
-    """Yield what to do about shards whose nodes are up, if their verdicts show the cause."""
+def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus], failed: Set[int | None]) -> Iterator[Advice]:
+    """Yield what to do about shards whose nodes are up, if their verdicts show the cause.
+
+    :param failed: the nodes that have other advice.
+    """
     evidence = cluster.shards.evidence
     is_leaderless = any(status.writes_reason == "no-leader" and len(status.replicas) > 1 for status in statuses)
     if is_leaderless and all(shard.leadership.election is None for shard in evidence.values()):
@@ -280,6 +283,7 @@ def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterato
     for status in statuses:
         if status.at_risk and status.writes_reason == "majority-unseen":
             unopened_nodes.update(cluster.shards.quorums.of(evidence[status.shard]).unopened)
+    unopened_nodes -= failed
     if unopened_nodes:
         template = "Send {node} a request for a key of each shard. After a restart, only a client opens a shard."
         yield Advice(cluster.members.labels.clause(template, unopened_nodes))

@@ -193,7 +193,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
     at_risk_now = max(impact.at_risk_now, len(long_at_risk))
     critical = [problem for problem in lasting if problem.rule_class.severity == CRITICAL]
-    down = nodes_of(problem for problem in critical if problem.traits.is_absence or problem.traits.is_displacement)
+    down = nodes_of(problem for problem in critical if problem.traits.is_of_missing_node)
     # A node that has left can go missing only while the cluster starts after an orderly stop.
     is_starting = cluster.members.planned_start_ends_ms(cluster.members.evidence) is not None
     harmless_kinds = (PARTITIONED,) if is_starting else (PARTITIONED, LEFT)

@@ -227,6 +227,8 @@ def _report_age_clause(cluster: Cluster, links: Collection[Link]) -> str:
 
 def _nodes_template(cluster: Cluster, absences: Sequence[Absence], affected: AffectedShards) -> str:
     """Return what else is known about nodes that are away, for ``_Title.refer``; empty if there is nothing useful."""
+    if all(absence.kind == DEAD and cluster.members.is_talking(absence.node) for absence in absences):
+        return "a new process of {them} has connected, and does not work yet"
     if affected.stopped:
         return ""
     if affected.at_risk:

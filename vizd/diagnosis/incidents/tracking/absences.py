@@ -95,6 +95,11 @@ class Absences:
             elif before is not None:
                 self._process_shard(status, before)
 
+        # A successor can turn out to work without a new status.
+        for node in sorted(self._outlasting):
+            if node in cluster.statuses.nodes and not cluster.members.deaths.is_still_down(node):
+                self._process_node(cluster.statuses.nodes[node])
+
         # A new absence may explain elections that came before it was noticed.
         if self.count != count_before:
             self.handovers.assign_waiting(self.newest)
@@ -106,6 +111,13 @@ class Absences:
         """Drop all absences and elections, so that no later incident takes them over."""
         self.newest.clear()
         self.handovers.waiting.clear()
+
+    @property
+    def _outlasting(self) -> list[int]:
+        """The nodes whose absence lasts although a successor is talking."""
+        is_talking = self._cluster.members.is_talking
+        dead = (absence for absence in self.newest.values() if absence.end is None and absence.kind == DEAD)
+        return [absence.node for absence in dead if is_talking(absence.node)]
 
     def _remove_old(self) -> None:
         now_ms = self._cluster.time.now_ms
@@ -127,11 +139,15 @@ class Absences:
 
     def _process_node(self, status: NodeStatus) -> None:
         """Start, change or end the absence of a node."""
+        absence = self._lasting_absence(status.node)
+        if absence is not None and self._cluster.members.deaths.is_still_down(status.node) and status.verdict != LEFT:
+            # Its successor shows that the process has ended, and is no return until it works.
+            absence.kind = DEAD
+            return
         kind = _kind_of(status)
         if kind is not None:
             self._process_away(status, kind)
             return
-        absence = self._lasting_absence(status.node)
         # That the daemon has ended the stream does not show that the node is back.
         is_undecided = status.stream == INTERRUPTED and status.state != FORGOTTEN
         if absence is not None and not is_undecided:

@@ -165,7 +165,7 @@ def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Abs
 
 def _continues_loop(record: Record, problem: Problem) -> bool:
     """A loop can last for hours. It takes signs of its outage, and what is no new alarm about one of its nodes."""
-    is_new_alarm = _is_critical(problem) and not problem.traits.is_absence and problem.rule not in record.rules
+    is_new_alarm = _is_critical(problem) and not problem.traits.is_of_missing_node and problem.rule not in record.rules
     return problem.traits.shows_outage or (_was_away(record, problem.node) and not is_new_alarm)
 
 
@@ -205,7 +205,8 @@ def _is_critical(problem: Problem) -> bool:
 
 
 def _was_away(record: Record, node: int | None) -> bool:
-    return any(absence.node == node for absence in record.absences)
+    is_explained = any(problem.traits.explains_absence and problem.node == node for problem in record.lasting)
+    return is_explained or any(absence.node == node for absence in record.absences)
 
 
 def _is_part_of_loop(record: Record, problem: Problem) -> bool:

@@ -2,28 +2,25 @@
 
 Such a *rival* may belong to another cluster. If the node ends and the rival takes its number, the number sends data
 again, although the node is gone: it is *displaced*. But a node that moves to a new name looks the same if both
-processes overlap. That move is *accepted* if an operator has silenced the node, and the cluster then sees it alive.
+processes overlap. That move is *accepted* when another member sees the number alive after the end of the node.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 
 import msgspec
 from msgspec.structs import replace
 
 from vizd.diagnosis.verdicts.event import NEVER_MS, Event, LogTime
 from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS, Member
+from vizd.diagnosis.verdicts.nodes.sightings import DATING_MS, MISSED_MS, Sightings, may_list_the_dead
 from vizd.eventlog.marks import SILENT, PublisherId, PublisherMark
 
-__all__ = ["Contest", "Contests"]
+__all__ = ["RETRYING_MS", "Contest", "Contests"]
 
 _MAX_RIVALS = 8
 """At most this many refused names are kept for a node. One wrong cluster has one."""
-_RETRYING_MS = 45_000
+RETRYING_MS = 45_000
 """A refused process that still runs gets another mark within this time: 30 s between marks, and its delay to retry."""
-_MISSED_MS = 10_000
-"""Swim misses a node within this time of its end."""
-_DATING_MS = 1_000
-"""An event can be dated this much earlier than a mark that has preceded it."""
 
 
 class Contest(msgspec.Struct, array_like=True, frozen=True):
@@ -34,11 +31,10 @@ class Contest(msgspec.Struct, array_like=True, frozen=True):
     :ivar refused_ms: when one of them was last refused.
     :ivar is_displaced: one of them has the number now.
     :ivar runs_until_ms: since then, ``owner`` itself was refused. That shows until this time that it still runs.
-    :ivar planned_ms: when the rival took the number, if that was in a silence and the node was not refused since.
-    :ivar is_seen_alive: another member has reported the number as alive since ``planned_ms``.
+    :ivar taken_ms: when the rival took the number; 0 if the name of the node was refused since.
+    :ivar is_seen_alive: another member has reported the number as alive after Swim had had the time to miss the node.
     :ivar ended_ms: when ``owner`` last sent data, if its stream has ended.
-    :ivar alive_ms: the newest such report from the time between these two.
-    :ivar missed_ms: the newest report that the number does not answer, from that time or just after it.
+    :ivar alive_ms: with ``missed_ms``, the ``Sightings`` from then until that time.
     """
 
     owner: PublisherId
@@ -46,7 +42,7 @@ class Contest(msgspec.Struct, array_like=True, frozen=True):
     refused_ms: int = 0
     is_displaced: bool = False
     runs_until_ms: int = 0
-    planned_ms: int = 0
+    taken_ms: int = 0
     is_seen_alive: bool = False
     ended_ms: int = 0
     alive_ms: int = 0
@@ -54,10 +50,13 @@ class Contest(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def is_accepted(self) -> bool:
-        """Whether the rival has taken the number as planned, and the cluster has seen it alive."""
-        # The rival waits between its attempts to connect, so the cluster can see it first. Without the miss before it,
-        # such an early report may be about ``owner``.
-        return bool(self.planned_ms) and (self.is_seen_alive or 0 < self.missed_ms < self.alive_ms)
+        """Whether the rival has taken the number, and the cluster has seen it alive."""
+        return bool(self.taken_ms) and (self.is_seen_alive or self.sightings.is_alive)
+
+    @property
+    def sightings(self) -> Sightings:
+        """The early reports. The rival waits between its attempts to connect, so the cluster can see it first."""
+        return Sightings(self.alive_ms, self.missed_ms)
 
     @property
     def is_owner_missing(self) -> bool:
@@ -71,12 +70,10 @@ class Contests:
     :ivar by_node: only this class changes it, except for the restore of a keyframe.
     """
 
-    def __init__(self, time: LogTime, members: Mapping[int, Member], is_silenced: Callable[[int], bool]) -> None:
-        """:param is_silenced: returns whether a silence covers a node now."""
+    def __init__(self, time: LogTime, members: Mapping[int, Member]) -> None:
         self.by_node: dict[int, Contest] = {}
         self._time = time
         self._members = members
-        self._is_silenced = is_silenced
 
     def displaced_process(self, node: int) -> PublisherId | None:
         """Return the last process of a node whose number a rival has; else ``None``."""
@@ -95,8 +92,8 @@ class Contests:
         contest = self.by_node.get(refused.node)
         if contest is not None and contest.is_displaced and refused.name == contest.owner.name:
             # After a restart of the daemon or of a proxy, the wrong process can connect first.
-            runs_until_ms = now_ms + _RETRYING_MS if refused == contest.owner else contest.runs_until_ms
-            self.by_node[refused.node] = replace(contest, runs_until_ms=runs_until_ms, planned_ms=0)
+            runs_until_ms = now_ms + RETRYING_MS if refused == contest.owner else contest.runs_until_ms
+            self.by_node[refused.node] = replace(contest, runs_until_ms=runs_until_ms, taken_ms=0)
             return
         if contest is not None and contest.is_displaced and not contest.is_accepted:
             return
@@ -139,13 +136,13 @@ class Contests:
         is_rival = publisher.name in contest.rivals_ms and publisher.is_node_itself
         if is_rival:
             if not contest.is_displaced:
-                planned_ms = self._time.now_ms if self._is_silenced(node) else 0
-                self.by_node[node] = replace(contest, is_displaced=True, planned_ms=planned_ms, is_seen_alive=False)
+                now_ms = self._time.now_ms
+                self.by_node[node] = replace(contest, is_displaced=True, taken_ms=now_ms, is_seen_alive=False)
         elif contest.is_accepted:
             self.end(node)
         elif not publisher.is_node_itself:
             # A watcher reports on the node from now on, so the other rules apply again.
-            self.by_node[node] = replace(contest, is_displaced=False, planned_ms=0, ended_ms=0, alive_ms=0)
+            self.by_node[node] = replace(contest, is_displaced=False, taken_ms=0, ended_ms=0, alive_ms=0)
         elif publisher.name == contest.owner.name:
             self.by_node[node] = Contest(publisher, contest.rivals_ms, contest.refused_ms)
         else:
@@ -162,10 +159,12 @@ class Contests:
         is_of_rival = contest.is_displaced and event.node == node and not event.is_from_replaced_process
         if event.kind == "Leave" and not is_of_rival:
             self.end(node)
-        elif event.node != node and not self._is_intruder(event.node):
-            self.by_node[node] = _with_report(contest, event.kind, at_ms)
+        elif event.node != node and not self.is_intruder(event.node):
+            is_mere_list = may_list_the_dead(self._members.get(event.node), contest.ended_ms, at_ms)
+            if not (event.kind == "Alive" and is_mere_list):
+                self.by_node[node] = _with_report(contest, event.kind, at_ms)
 
-    def _is_intruder(self, node: int) -> bool:
+    def is_intruder(self, node: int) -> bool:
         """Return whether a node may belong to another cluster, whose nodes see each other alive, too."""
         contest = self.by_node.get(node)
         return contest is not None and contest.is_displaced and not contest.is_accepted
@@ -182,12 +181,10 @@ class Contests:
 
 
 def _with_report(contest: Contest, kind: str, at_ms: int) -> Contest:
-    """Return a contest after a report about its number. Buffered ones come in any order, so their times count."""
-    planned_ms = contest.planned_ms or NEVER_MS
-    if kind == "Alive" and at_ms >= planned_ms - _DATING_MS:
-        return replace(contest, is_seen_alive=True)
-    if not contest.ended_ms or not contest.ended_ms - _DATING_MS <= at_ms <= planned_ms + _MISSED_MS:
+    """Return a contest after a report about its number."""
+    if at_ms < contest.ended_ms - DATING_MS or not (contest.ended_ms or contest.taken_ms):
         return contest
-    if kind == "Alive":
-        return replace(contest, alive_ms=max(at_ms, contest.alive_ms))
-    return replace(contest, missed_ms=max(at_ms, contest.missed_ms))
+    if at_ms > (contest.taken_ms or NEVER_MS) + MISSED_MS:
+        return replace(contest, is_seen_alive=contest.is_seen_alive or kind == "Alive")
+    sightings = contest.sightings.including(kind, at_ms)
+    return replace(contest, alive_ms=sightings.alive_ms, missed_ms=sightings.missed_ms)

@@ -5,7 +5,7 @@ end, ``settle`` has the nodes judged whose evidence has changed.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Set
+from collections.abc import Iterable, Set
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -14,6 +14,7 @@ from vizd.diagnosis.verdicts.event import NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.absent_nodes import AbsentNodes
 from vizd.diagnosis.verdicts.nodes.contests import Contests
+from vizd.diagnosis.verdicts.nodes.deaths import Deaths
 from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS, FormerMember, Member, is_reload
 from vizd.diagnosis.verdicts.nodes.node_verdict import NodeJudge
 from vizd.diagnosis.verdicts.nodes.partitions import Link
@@ -69,6 +70,7 @@ class Members:
     :ivar evidence: what is known about each member, by the number of its node.
     :ivar reports: which nodes can't reach which others, according to Swim.
     :ivar contests: who holds the numbers that processes with different names have claimed.
+    :ivar deaths: which nodes have ended without a leave, and are not back.
     :ivar labels: the short names of the nodes in sentences.
     :ivar forget_after_ms: a node that is away for this time is removed, unless it is still needed.
     :ivar former: the nodes that were removed in the last ``forget_after_ms``, the oldest first.
@@ -82,15 +84,7 @@ class Members:
 
     MAX_MEMBERS = 10_000
 
-    def __init__(
-        self,
-        time: LogTime,
-        statuses: Statuses,
-        coverage: Coverage,
-        forget_after_ms: int,
-        is_silenced: Callable[[int], bool],
-    ) -> None:
-        """:param is_silenced: returns whether a silence covers a node now."""
+    def __init__(self, time: LogTime, statuses: Statuses, coverage: Coverage, forget_after_ms: int) -> None:
         self.clock_ahead_ms = coverage.clock_ahead_ms
         self._time = time
         self._statuses = statuses
@@ -102,7 +96,8 @@ class Members:
         self._changed_links: set[Link] = set()
         self.forget_after_ms = forget_after_ms
         self.reports = Reports()
-        self.contests = Contests(time, self.evidence, is_silenced)
+        self.contests = Contests(time, self.evidence)
+        self.deaths = Deaths(time, self.evidence, self.contests, on_return=self.reconsider_reported)
         self.labels = Labels()
         self.former: dict[int, FormerMember] = {}
         self.unpublished: set[int] = set()
@@ -143,6 +138,11 @@ class Members:
         """Return whether the verdict about a node is ``up``."""
         status = self._statuses.nodes.get(node)
         return status is not None and status.verdict == UP
+
+    def is_confirmed_dead(self, node: int) -> bool:
+        """Return whether the verdict about a node is ``dead`` or ``unreachable``."""
+        status = self._statuses.nodes.get(node)
+        return status is not None and status.state == "dead"
 
     def is_talking(self, node: int) -> bool:
         """Return whether the stream of a node is open and not silent."""
@@ -318,6 +318,11 @@ class Members:
         if member.missed_by and not member.written_ms:
             self.overrule_links(node, member.missed_by, before_ms=member.process_ms)
         member.written_ms = at_ms
+        if node in self.deaths.by_node:
+            self.deaths.note_activity(node, at_ms)
+            # A start can store something before it fails. But a node without Swim may never show more.
+            if not member.reports_swim:
+                self.deaths.note_teamwork(node)
 
     def end_waits(self) -> list[int]:
         """If all awaited nodes have had their time, let the reports count that are no history. Return these nodes."""
@@ -414,6 +419,7 @@ class Members:
         now_ms = self._time.now_ms
         self.end_reports(node)
         self.contests.end(node)
+        self.deaths.end(node)
         member = self.evidence.pop(node)
         self.unpublished.discard(node)
         self.former[node] = FormerMember(

@@ -17,6 +17,7 @@ from vizd.events.watchers import is_stand_in
 
 __all__ = [
     "LEAVING_MS",
+    "MAX_CONFIRMATIONS",
     "RECONNECT_MS",
     "RESTATING_MS",
     "SILENCE_MS",
@@ -40,7 +41,7 @@ _OVERDUE_MS = 1_500
 """A node that probes its disk, or stores writes, sends events more often than this."""
 _DEPOSING_MS = 1_000
 """The election that replaces a leader can be dated this long before the end of its stream."""
-_MAX_CONFIRMATIONS = 8
+MAX_CONFIRMATIONS = 8
 """A member remembers at most this many nodes that have confirmed it. By then, gossip has told all others."""
 _RELOAD_MS = 1_000
 """The time for a node to connect again after a proxy has closed its stream."""
@@ -71,6 +72,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar former_left_ms: when that process left; ``None`` if it has not left in order.
     :ivar awaits_contact: it has restarted, and has not been seen working with another node since.
     :ivar is_new: this process had never published before ``process_ms``.
+    :ivar twins_ms: when each process with the same name was first known to be refused, by its incarnation.
     :ivar stream: one of ``status.STREAMS``.
     :ivar stream_ms: when ``stream`` last changed.
     :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
@@ -167,6 +169,7 @@ class Member(msgspec.Struct, array_like=True):
     written_ms: int = 0
     followed_ms: int = 0
     deposed_ms: int = 0
+    twins_ms: dict[int, int] = {}
 
     @property
     def is_watched(self) -> bool:
@@ -226,7 +229,7 @@ class Member(msgspec.Struct, array_like=True):
 
     def note_confirmation(self, reporter: int, at_ms: int) -> None:
         """Record who has confirmed it as dead. The mapping is replaced, because the copies for keyframes share it."""
-        if len(self.confirmed_ms) < _MAX_CONFIRMATIONS:
+        if len(self.confirmed_ms) < MAX_CONFIRMATIONS:
             self.confirmed_ms = {**self.confirmed_ms, reporter: at_ms}
 
     def is_starting(self, now_ms: int) -> bool:

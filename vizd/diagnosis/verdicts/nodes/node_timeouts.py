@@ -55,6 +55,7 @@ class NodeTimeouts:
                 members.reconsider_node(node)
         members.expire_former()
         members.contests.process_second(members.forget_after_ms)
+        members.deaths.process_second()
 
     def _apply_deadlines(self, node: int, member: Member) -> None:
         """End what holds for a member only for some time, and declare it dead if its port stays closed."""

@@ -35,15 +35,18 @@ class StreamMarks:
         # A publisher that the daemon has rejected says nothing about the node, whose stream belongs to another process.
         if mark.refused:
             members.contests.process_refusal(publisher)
+            members.deaths.process_refusal(publisher)
             return None
         if mark.connected is not None:
             members.contests.process_stream_change(mark)
         node = publisher.node
         member = members.evidence.get(node)
-        # An operator can ask to forget a node. The request has no effect while the node is talking.
+        # An operator can ask to forget a node. While its number is talking, that only accepts a twin.
         if mark.end == FORGOTTEN:
             if mark.forgets_node and member is not None and member.stream != TALKING:
                 members.forget(node, by_operator=True)
+            elif mark.forgets_node and members.deaths.is_displaced(node):
+                members.deaths.end(node)
             return None
 
         change: ProcessChange | None = None
@@ -63,6 +66,7 @@ class StreamMarks:
             is_port_closed = member.is_watched and mark.end == CLOSED
             if member.stream in (TALKING, NEVER_OPENED) or is_port_closed:
                 members.set_stream(node, mark.end or ENDED)
+                members.deaths.process_stream_end(node)
                 change = "disconnected"
         else:
             if member.stream != TALKING:
@@ -100,6 +104,7 @@ class StreamMarks:
             address=before.address,
             reports_swim=before.reports_swim,
             reports_engines=before.reports_engines,
+            twins_ms=before.twins_ms,
             # A reporter that is forgotten can never withdraw its confirmation.
             confirmed_ms={reporter: at_ms for reporter, at_ms in before.confirmed_ms.items() if reporter in members},
         )
@@ -110,6 +115,7 @@ class StreamMarks:
         member.awaits_contact = member.awaits_swim
         member.overruled_ms = member.process_ms if member.awaits_swim else 0
         members.set_process(node, member)
+        members.deaths.process_successor(mark.publisher, before, was_dead=members.is_confirmed_dead(node))
         # If the process has only just started, the Swim reports so far are about an earlier process, or by one.
         if member.is_restart or member.is_new:
             self._inherit_doubts(node, member, before)
@@ -133,6 +139,7 @@ class StreamMarks:
         stream_before = member.stream
         is_back_at_once = member.may_reconnect
         members.set_stream(node, TALKING)
+        members.deaths.process_talking(node)
         member.is_dead = False
         # The reload of a proxy heals no partition, and brings back no node that has left.
         if is_back_at_once:

@@ -56,6 +56,7 @@ class SwimEvents:
         if event.is_from_replaced_process:
             return
         self._note_reporter(event)
+        members.deaths.process_swim_event(event, at_ms)
         is_outdated = node in members.former or self._is_outdated(event, at_ms)
         # Even after an outdated confirmation, the reporter no longer probes the node.
         if event.kind == "Confirm" and reporter != node and (node in members or not is_outdated):

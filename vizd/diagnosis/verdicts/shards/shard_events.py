@@ -145,7 +145,7 @@ class ShardEvents:
             self._process_commit(number, shard, node, at_ms if is_buffered else self._time.now_ms)
         self._members.end_start(node)
         is_doubted = node in self._members and bool(self._members[node].missed_by)
-        if self._members.reports or is_doubted:
+        if self._members.reports or is_doubted or self._members.deaths.is_awaiting_work(node):
             self._note_contact(shard, at_ms)
 
     def _note_contact(self, shard: Shard, at_ms: int) -> None:
@@ -158,6 +158,9 @@ class ShardEvents:
         if shard.leadership.winner in applied_ms and len(applied_ms) > 1:
             for node in applied_ms.keys() & self._members.evidence.keys():
                 self._members[node].note_contact()
+                # The write of a replica may still be one of its previous process.
+                if applied_ms[node] >= self._members[node].process_ms:
+                    self._members.deaths.note_teamwork(node)
             self._members.overrule_reports(applied_ms.keys(), before_ms=min(applied_ms.values()) - _TOGETHER_MS)
 
     def _process_commit(self, number: int, shard: Shard, leader: int, at_ms: int) -> None:

@@ -197,6 +197,8 @@ class Shards:
         members.end_start(winner)
         member = members[winner]
         member.note_election(election.at_ms)
+        members.deaths.note_activity(winner, election.at_ms)
+        members.deaths.note_teamwork(winner)
         reports = [*members.reports.about(winner).values(), *members.reports.by(winner).values()]
         if not any(report.since_ms < election.at_ms for report in reports):
             return
