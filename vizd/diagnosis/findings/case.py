@@ -49,6 +49,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar turn: the place of the case among those that are due at the same time.
     :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
     :ivar recurrence: the spells of the condition, if the times of its rule add up.
+    :ivar is_paused: the daemon has interrupted a stream that it rests on.
     """
 
     key: str
@@ -69,6 +70,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     turn: int = 0
     values: dict[str, str] = {}
     recurrence: Recurrence | None = None
+    is_paused: bool = False
 
     @property
     def finding_id(self) -> str | None:

@@ -9,6 +9,9 @@ A ``Case`` starts when the rule reports the condition for a subject. It is then 
 A waiting or open case is a *problem*. A case is removed when its condition ends or lapses, or the rule closes it. After
 the end of its condition, an open case first stays for ``closes_after_ms``, and continues if the condition returns.
 
+A case is *paused* while the daemon has interrupted a stream that it rests on. It then neither opens, lapses, nor closes
+for lack of evidence. One about a node continues when the node reconnects, and is removed if the node does not.
+
 If the times of a rule add up, each case has a ``Recurrence``. That outlasts the case, and the next one continues it.
 
 Findings open only in ``Cases.update_findings``, at the end of a window. A subject therefore never gets two findings in
@@ -25,6 +28,8 @@ from vizd.diagnosis.findings.finding import Finding, FindingStore
 from vizd.diagnosis.findings.recurrence import Recurrence
 from vizd.diagnosis.findings.schedule import Schedule
 from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.status import TALKING
+from vizd.eventlog.marks import INTERRUPTED
 from vizd.eventlog.window import Position
 from vizd.state.snapshots import CopiedDict
 
@@ -80,6 +85,8 @@ class Cases:
         """The open cases. Those that are neither here nor in ``_waiting`` are pending."""
         self._waiting: dict[str, Case] = {}
         """The cases that wait for a finding, because ``MAX_OPEN`` are open."""
+        self._paused: set[str] = set()
+        """The keys of the paused cases."""
         self._changed: dict[str, Case] = {}
         """The cases that ``update_findings`` has to check at the end of this window."""
         # The look-up by key is what ``_cases`` requires before a case changes.
@@ -167,7 +174,7 @@ class Cases:
                 case.recurrence = self._recurrences.pop(key, None)
             self._begin_spell(case, since_ms, cause_ms)
         elif case.ceased_ms is not None:
-            self._resume_case(case, since_ms, witnessed_from_ms)
+            self._continue_case(case, since_ms, witnessed_from_ms)
             self._begin_spell(case, since_ms, cause_ms)
 
         if detail != case.detail:
@@ -184,7 +191,7 @@ class Cases:
         case.lapses_ms = None if lapses_after_ms is None else time.now_ms + lapses_after_ms
         self._changed[key] = case
 
-    def _resume_case(self, case: Case, since_ms: int, witnessed_from_ms: int) -> None:
+    def _continue_case(self, case: Case, since_ms: int, witnessed_from_ms: int) -> None:
         """Continue a case whose condition holds again. If it has no finding yet, a new wait for one starts."""
         case.ceased_ms = None
         if case.finding is None:
@@ -225,25 +232,24 @@ class Cases:
             case.since_ms = min(case.since_ms, since_ms)
             self._changed[case.key] = case
 
-    def end_condition(self, subject: Mapping[str, Any]) -> None:
-        """Report that the subject has recovered: the condition does not hold."""
+    def end_condition(self, subject: Mapping[str, Any], *, at_ms: int | None = None) -> None:
+        """Report that the subject has recovered: the condition does not hold since ``at_ms``, by default now."""
         # This is hot, and most rules have no cases most of the time.
         if self.is_idle:
             return
         key = _key(subject)
         case = self._cases.get(key)
         if case is not None:
-            self._cease(case, has_recovered=True)
+            self._cease(case, at_ms or self._cluster.time.now_ms, has_recovered=True)
         elif self._recurrences and key in self._recurrences:
             # The case was closed for lack of evidence, and the recovery shows only now.
             self._recurrences[key] = replace(self._recurrences[key], has_recovered=True)
 
-    def _cease(self, case: Case, *, has_recovered: bool) -> None:
-        now_ms = self._cluster.time.now_ms
+    def _cease(self, case: Case, at_ms: int, *, has_recovered: bool) -> None:
         if case.recurrence is not None:
-            case.recurrence = case.recurrence.ended(now_ms, has_recovered=has_recovered)
+            case.recurrence = case.recurrence.ended(at_ms, has_recovered=has_recovered)
         if case.ceased_ms is None:
-            case.ceased_ms = now_ms
+            case.ceased_ms = at_ms
             self._changed[case.key] = case
 
     def close_case(self, subject: Mapping[str, Any], *, may_return: bool = True) -> None:
@@ -254,10 +260,10 @@ class Cases:
         :param may_return: ``False`` if the subject is out of use, so that the finding closes in any case.
         """
         case = self._cases.get(_key(subject))
-        if case is None:
+        if case is None or (may_return and case.is_paused):
             return
         if may_return and case.is_recurring:
-            self._cease(case, has_recovered=False)
+            self._cease(case, self._cluster.time.now_ms, has_recovered=False)
         else:
             self._remove_case(case, self._cluster.time.now_ms)
 
@@ -266,11 +272,44 @@ class Cases:
         if self._recurrences:
             self._recurrences.pop(_key(subject), None)
 
-    def close_cases_of_node(self, node: int) -> None:
-        """Remove all cases about a node, including those about its engines, and close their findings at once."""
-        node_cases = [case for case in self._cases.values() if case.subject.get("node") == node]
-        for case in node_cases:
-            self._remove_case(case, self._cluster.time.now_ms)
+    def close_cases_of_node(self, node: int, *, may_pause: bool = False) -> None:
+        """Remove all cases about a node, including those about its engines, and close their findings at once.
+
+        :param may_pause: if the daemon itself has ended the stream of the node, pause its problems instead.
+        """
+        now_ms = self._cluster.time.now_ms
+        pauses = may_pause and self._stream_of(node) in (INTERRUPTED, TALKING)
+        keys = [key for key, case in self._cases.items() if case.subject.get("node") == node]
+        for key in keys:
+            case = self._cases[key]
+            if pauses and self.is_current_problem(case.subject):
+                self.pause_case(case.subject)
+            else:
+                self._remove_case(case, now_ms)
+
+    def pause_case(self, subject: Mapping[str, Any]) -> None:
+        """Pause the case of a subject, if it has one. That of a shard lasts until ``resume_case`` is called."""
+        case = self.get(subject)
+        if case is not None:
+            case.is_paused = True
+            self._paused.add(case.key)
+
+    def resume_case(self, subject: Mapping[str, Any]) -> None:
+        """Continue the case of a subject, if it is paused."""
+        case = self.get(subject) if self._paused else None
+        if case is not None and case.is_paused:
+            case.is_paused = False
+            self._paused.remove(case.key)
+            self._renew(case, self._cluster.time.now_ms)
+
+    def paused_subjects(self) -> list[Mapping[str, Any]]:
+        """Return the subjects of the paused cases."""
+        return [self._cases[key].subject for key in sorted(self._paused)]
+
+    def _stream_of(self, node: int) -> str | None:
+        """Return the stream of a node at the end of the current window, in which it may have reconnected already."""
+        member = self._cluster.members.get(node)
+        return member.stream if member else None
 
     # Keyframes.
 
@@ -297,16 +336,19 @@ class Cases:
         self._cases.update(cases)
         self._open = {key: self._cases[key] for key in open_keys}
         self._waiting = {key: self._cases[key] for key in waiting_keys}
+        self._paused = {key for key, case in self._cases.items() if case.is_paused}
         self._schedule.restore(self._cases.values())
 
     # At the end of a window.
 
     def update_findings(self) -> None:
         """Open, update and close the findings that are due. Fast if there are none."""
-        if not (self._changed or self._schedule or self._waiting or self._recurrences):
+        if not (self._changed or self._schedule or self._waiting or self._recurrences or self._paused):
             return
         now_ms = self._cluster.time.now_ms
         self._forget_recurrences(now_ms)
+        if self._cluster.members.have_changed:
+            self._follow_pauses(now_ms)
         changed = self._changed
         self._changed = {}
         for case in changed.values():
@@ -316,6 +358,22 @@ class Cases:
         while self._waiting and len(self._open) < self.MAX_OPEN:
             longest_waiting = next(iter(self._waiting.values()))
             self._open_finding(longest_waiting, now_ms)
+
+    def _follow_pauses(self, now_ms: int) -> None:
+        """Continue the paused cases whose nodes have reconnected, and remove those whose nodes have failed to."""
+        for subject in self.paused_subjects():
+            stream = self._stream_of(subject["node"]) if "node" in subject else INTERRUPTED
+            if stream == TALKING:
+                self.resume_case(subject)
+            elif stream != INTERRUPTED:
+                self._remove_case(self._cases[_key(subject)], now_ms)
+
+    def _renew(self, case: Case, now_ms: int) -> None:
+        """Take a condition as reported just now, because the daemon has not been receiving its reports."""
+        if case.lapses_ms is not None:
+            case.lapses_ms += now_ms - case.seen_ms
+        case.seen_ms = now_ms
+        self._changed[case.key] = case
 
     def _forget_recurrences(self, now_ms: int) -> None:
         while self._recurrences:
@@ -339,7 +397,14 @@ class Cases:
         if case.ceased_ms is not None:
             self._update_ceased(case, case.ceased_ms, now_ms)
             return
+        if case.is_paused:
+            return
         if case.lapses_ms is not None:
+            time = self._cluster.time
+            # A frozen daemon keeps its streams, and reads their reports only after it has continued.
+            was_due_in_pause = time.paused_ms < case.lapses_ms <= time.listening_ms
+            if was_due_in_pause and case.finding is not None and "node" in case.subject:
+                self._renew(case, now_ms)
             if now_ms >= case.lapses_ms:
                 self._remove_case(case, case.seen_ms, LAPSED)
                 return
@@ -429,6 +494,7 @@ class Cases:
         del self._cases[case.key]
         self._open.pop(case.key, None)
         self._waiting.pop(case.key, None)
+        self._paused.discard(case.key)
         # This cancels its entry in the schedule.
         case.due_ms = None
         if case.finding is not None:

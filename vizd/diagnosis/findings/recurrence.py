@@ -36,6 +36,7 @@ class Recurrence(msgspec.Struct, array_like=True, frozen=True):
     :ivar earlier: the start and the end of those spells.
     :ivar returns: how often the condition has returned after a recovery.
     :ivar is_reported: a finding has covered the spells so far, so they do not shorten the wait for another one.
+    :ivar follows_recovery: a recovery separates the newest spell from the one before it. Else they are one stop.
     """
 
     began_ms: int
@@ -46,6 +47,7 @@ class Recurrence(msgspec.Struct, array_like=True, frozen=True):
     earlier: tuple[tuple[int, int], ...] = ()
     returns: int = 0
     is_reported: bool = False
+    follows_recovery: bool = True
 
     @property
     def first_ms(self) -> int:
@@ -87,8 +89,9 @@ class Recurrence(msgspec.Struct, array_like=True, frozen=True):
         # A spell that had no finding and no longer adds up, such as an ordinary election, was no part of this fault.
         still_counts = self.is_reported or collected_ms > 0
         is_return = self.has_recovered and lasted_ms >= _MIN_SPELL_MS and still_counts
-        returns = self.returns + is_return
+        further = Recurrence(began_ms, lead_ms, returns=self.returns + is_return, follows_recovery=self.has_recovered)
         if self.is_reported or collected_ms <= 0:
-            return Recurrence(began_ms, lead_ms, returns=returns)
-        earlier = (*self.earlier, (self.began_ms, self.ended_ms))[-_MAX_EARLIER:]
-        return Recurrence(began_ms, lead_ms, collected_ms=collected_ms, earlier=earlier, returns=returns)
+            return further
+        until_ms = self.ended_ms if self.has_recovered else began_ms
+        earlier = (*self.earlier, (self.began_ms, until_ms))[-_MAX_EARLIER:]
+        return replace(further, collected_ms=collected_ms, earlier=earlier)

@@ -269,7 +269,10 @@ def is_engine_stopped(rules: Iterable[Rule], node: int, shard: int) -> bool:
 
 
 class NodeRule(Rule):
-    """A rule about what a running node does. Its findings close when the node disconnects, restarts, leaves or dies."""
+    """A rule about what a running node does. Its findings close when the node disconnects, restarts, leaves or dies.
+
+    If the daemon itself has ended the stream, they pause instead.
+    """
 
     def process_node_end(self, node: int, reason: str) -> None:
-        self.cases.close_cases_of_node(node)
+        self.cases.close_cases_of_node(node, may_pause=reason == "disconnected")

@@ -155,7 +155,7 @@ class Incidents:
             record.update_state(now_ms)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             self._downtime.date_starts(record)
-            count_outages(record, self._cluster.statuses, self._downtime, now_ms)
+            count_outages(record, self._cluster, self._downtime)
             self._downtime.date_ends(record)
 
     def _has_overdue_change(self) -> bool:

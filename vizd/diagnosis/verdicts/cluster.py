@@ -96,7 +96,7 @@ class Cluster:
             replication_factor=replication_factor,
             election_ms=election_ms,
         )
-        self.spans = Spans(self.time, self.members)
+        self.spans = Spans(self.time, self.members, self.shards.reported_ms)
         self.token_refusals = TokenRefusals()
         self.have_refusals_changed = False
         self.events: dict[int, Event] = {}

@@ -288,6 +288,11 @@ class Statuses:
                 return True
         return False
 
+    def is_unknown_by_interruption(self, status: ShardStatus) -> bool:
+        """Return whether a shard has no verdict about its writes while the daemon has ended the stream of a replica."""
+        streams = (self.nodes[node].stream for node in status.replicas if node in self.nodes)
+        return status.writes == "unknown" and INTERRUPTED in streams
+
     def count_unrecovered(self, shards: Iterable[int]) -> int:
         """Return how many of these shards are not known to take writes."""
         return sum(1 for shard in shards if shard in self.shards and self.shards[shard].writes != "yes")

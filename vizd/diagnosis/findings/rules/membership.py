@@ -122,9 +122,10 @@ class NodeDead(_NodeStateRule):
 
     def process_second(self) -> None:
         # A successor can turn out to work without a new status.
+        members = self.cluster.members
         for node in [case.subject["node"] for case in self.cases.by_key.values()]:
-            if node in self.cluster.statuses.nodes and self.cluster.members.is_talking(node):
-                self.process_node_status(self.cluster.statuses.nodes[node])
+            if members.is_talking(node) and not members.deaths.is_still_down(node):
+                self.cases.end_condition({"node": node}, at_ms=members[node].returned_ms(self.cluster.time.now_ms))
 
 
 class _Suspicion(NamedTuple):

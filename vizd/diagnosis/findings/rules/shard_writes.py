@@ -27,19 +27,40 @@ _CLOSES_WHEN = (
 )
 
 
-class _ShardRule(Rule):
+class _VerdictRule(Rule):
+    """A rule about the verdicts of shards. A verdict that the daemon loses by ending a stream pauses its case."""
+
+    adds_up = True
+
+    def process_shard_status(self, status: ShardStatus) -> None:
+        subject = {"shard": status.shard}
+        if self.cases and not status.at_risk and self.cluster.statuses.is_unknown_by_interruption(status):
+            self.cases.pause_case(subject)
+        else:
+            self.cases.resume_case(subject)
+            self.judge_shard(status)
+
+    def process_second(self) -> None:
+        # An interruption can end without a new verdict.
+        for subject in self.cases.paused_subjects():
+            self.process_shard_status(self.cluster.statuses.shards[subject["shard"]])
+
+    def judge_shard(self, status: ShardStatus) -> None:
+        """Report, end or close the case of a shard."""
+        raise NotImplementedError
+
+
+class _ShardRule(_VerdictRule):
     """A rule about shards that take no writes for one reason.
 
     Once a shard has a finding, its problem also lasts while it is not known whether the shard takes writes.
     """
 
-    adds_up = True
-
     def describe(self, status: ShardStatus) -> str | None:
         """Return the detail of the finding; ``None`` if the shard does not have the problem."""
         raise NotImplementedError
 
-    def process_shard_status(self, status: ShardStatus) -> None:
+    def judge_shard(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
         detail = self.describe(status)
         if detail is not None:
@@ -103,12 +124,12 @@ class ShardWithoutMajority(_ShardRule):
     inputs = ("Swim", "Watch.Peer")
     thresholds = (after_s(2),)
 
-    def process_shard_status(self, status: ShardStatus) -> None:
+    def judge_shard(self, status: ShardStatus) -> None:
         # A shard that only lacks a leader has enough replicas again, so ``shard-without-leader`` takes over.
         if status.writes_reason == "no-leader":
             self.cases.close_case({"shard": status.shard})
         else:
-            super().process_shard_status(status)
+            super().judge_shard(status)
 
     def describe(self, status: ShardStatus) -> str | None:
         if status.writes_reason != "no-majority":
@@ -157,7 +178,7 @@ class ShardWithoutLeader(_ShardRule):
         return f"Shard {status.shard} has no leader: {reason}."
 
 
-class ShardAtRisk(Rule):
+class ShardAtRisk(_VerdictRule):
     """A shard probably takes no writes.
 
     The worst failures leave no proof: no node is left to confirm them, or the nodes that are left see nothing.
@@ -187,9 +208,8 @@ class ShardAtRisk(Rule):
     )
     inputs = ("Raft", "Lsm.WritePressureUpdate", "Wal.Fsync", "Watch.Leads", "Watch.Follows")
     thresholds = (after_s(10),)
-    adds_up = True
 
-    def process_shard_status(self, status: ShardStatus) -> None:
+    def judge_shard(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
         if status.at_risk:
             risk = "may fail to take writes" if status.writes_reason == "failing" else "probably takes no writes"

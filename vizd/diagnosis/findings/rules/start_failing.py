@@ -14,6 +14,8 @@ __all__ = ["StartFailing"]
 
 _FAILS = {"how": "fails", "how_it_was": "failed"}
 _HANGS = {"how": "hangs", "how_it_was": "hung"}
+_LONG_START_MS = 40_000
+"""A process that was ended after this time has hung, and not failed."""
 _WRITING_MS = 60_000
 """A shard counts as written without a node for this time after its last write."""
 
@@ -84,7 +86,8 @@ class StartFailing(Rule):
         if is_talking and now_ms - (member.process_ms if has_failed else waits_from_ms) >= first_start_ms:
             return _HANGS
         if has_failed and now_ms - death.since_ms >= self.threshold_values["failed_s"] * 1_000:
-            return _FAILS
+            last_start_ms = member.stream_ms - member.process_ms if member.stream == CLOSED else death.last_start_ms
+            return _HANGS if last_start_ms >= _LONG_START_MS else _FAILS
         return None
 
     def _is_left_behind(self, node: int, death: Death) -> bool:

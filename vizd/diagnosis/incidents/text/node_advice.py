@@ -138,8 +138,9 @@ def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lo
     members = cluster.members
     labels = members.labels
     ended = {absence.node for absence in absences if members.liveness(absence.node) == GONE}
-    needed = ended if lost.shard_count else {node for node in ended if _may_have_replicas(cluster, node)}
-    unneeded = ended - needed
+    to_start = {node for node in ended if not members.is_talking(node)}
+    needed = to_start if lost.shard_count else {node for node in to_start if _may_have_replicas(cluster, node)}
+    unneeded = to_start - needed
     unwatched = members.unwatched & {absence.node for absence in absences if absence.kind == SILENT}
 
     if may_be_locked_out(cluster, absences):

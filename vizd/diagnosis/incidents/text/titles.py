@@ -192,7 +192,25 @@ def present_text(cluster: Cluster, cause: Cause, affected: AffectedShards) -> Te
     problems = [problem for problem in cause.problems if problem.rule == cause.rule]
     if rule.traits.is_outage:
         return _present_outage(cluster, rule, problems, affected)
-    return _present_problems(cluster.members.labels, rule, problems, affected)
+    text = _present_problems(cluster.members.labels, rule, problems, affected)
+    if not rule.traits.is_of_missing_node:
+        return text
+    return text._replace(title="; ".join([text.title, *_further_nodes(cause, problems, cluster.members.labels)]))
+
+
+def _further_nodes(cause: Cause, named: Sequence[Problem], labels: Labels) -> Iterator[str]:
+    """Yield the clauses about the other nodes that are down, for a title that names some by the wording of a rule."""
+    named_nodes = nodes_of(named)
+    for rule, problems in group_by_rule(each for each in cause.problems if each.traits.explains_absence):
+        further = [problem for problem in problems if problem.node not in named_nodes]
+        named_nodes |= nodes_of(further)
+        if further:
+            yield problem_clause(rule.wording.title, further, labels)
+    absences = [
+        each for each in cause.absences if each.node not in named_nodes and each.kind not in (PARTITIONED, LEFT)
+    ]
+    if absences:
+        yield absence_clause(absences, (), labels, is_past=False)
 
 
 def _present_absences(

@@ -151,7 +151,9 @@ class Absences:
         # That the daemon has ended the stream does not show that the node is back.
         is_undecided = status.stream == INTERRUPTED and status.state != FORGOTTEN
         if absence is not None and not is_undecided:
-            absence.end = self._milestone(self._end_of(absence, status))
+            end = self._end_of(absence, status)
+            member = self._cluster.members[status.node] if end == NEW_PROCESS else None
+            absence.end = self._milestone(end, member.returned_ms(self._cluster.time.now_ms) if member else None)
 
     def _process_away(self, status: NodeStatus, kind: str) -> None:
         """Start or continue the absence of a node whose status shows this kind."""
@@ -167,6 +169,9 @@ class Absences:
         # The daemon did not see the stream end, so the first step is the report of Swim.
         if missed_ms is not None and not absence.milestone_by_kind:
             absence.milestone_by_kind[SUSPECTED] = self._milestone(SUSPECTED, missed_ms)
+        # A daemon that was frozen can read the end of the stream before the reports that date it.
+        if missed_ms is not None and absence.failed_ms > missed_ms and absence.has_been(CLOSED):
+            absence.milestone_by_kind[CLOSED] = self._milestone(CLOSED, missed_ms)
         absence.kind = kind
         absence.since_ms = min(absence.since_ms, away_ms)
         self._add_milestones(absence, status, kind, away_ms)
@@ -258,8 +263,14 @@ class Absences:
         reports = list(members.reports.about(node).values())
         # That it misses a node which sends no data either shows no partition.
         about_talking = (report for report in members.reports.by(node).values() if members.is_talking(report.node))
-        reports += [report for report in about_talking if not members.seems_frozen(report.node)]
+        reports += [report for report in about_talking if not self._was_node_away(report)]
         return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
+
+    def _was_node_away(self, report: Report) -> bool:
+        """Return whether the talking node of a report seems frozen, or sent no data when the report was made."""
+        absence = self.newest.get(report.node)
+        has_returned = absence is not None and absence.has_been(SILENT) and absence.end_ms(0) >= report.since_ms
+        return has_returned or self._cluster.members.seems_frozen(report.node)
 
     def _add_link(self, report: Report) -> None:
         """Add a report to the absences of its two nodes, unless these had ended when it was made."""

@@ -14,9 +14,10 @@ from vizd.diagnosis.incidents.tracking.absence import BACK, NEW_PROCESS, Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.event import NEVER_MS, Event
+from vizd.diagnosis.verdicts.event import NEVER_MS, READING_MS, Event
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
+from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.marks import CLOSED, SILENT
 
 __all__ = ["Backlog", "Downtime"]
@@ -161,7 +162,11 @@ class Downtime:
     def _is_unheard(self, node: int) -> bool:
         """Return whether a node has sent no data since the downtime began."""
         member = self._cluster.members.get(node)
-        return member is not None and member.heard_ms <= self.backlog.from_ms
+        if member is None:
+            return False
+        # A daemon that was frozen reads the last messages of a node when it continues.
+        is_only_backlog = member.stream != TALKING and member.heard_ms <= self.backlog.to_ms + READING_MS
+        return member.heard_ms <= self.backlog.from_ms or is_only_backlog
 
     def _was_down_throughout(self, node: int) -> bool:
         """Return whether a node is down, and nothing has shown it alive since the downtime began."""

@@ -25,6 +25,8 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 
 __all__ = ["Groups", "Merge"]
 
+_STOPPING_MS = 3_000
+"""A daemon ends its streams at most this long before its last window."""
 _CaseId = tuple[str, str]
 """The name of a rule, and the key of one of its cases."""
 
@@ -194,9 +196,13 @@ class Groups:
 
     def is_over(self, record: Record, now_ms: int) -> bool:
         """Return whether an incident has been quiet for long enough to end."""
-        is_quiet = record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms
-        # After a start of the daemon, a problem that lasts shows only when its nodes have had time to reconnect.
-        return is_quiet and not self._cluster.has_just_resumed
+        if record.quiet_ms is None or self._cluster.has_just_resumed:
+            return False
+        # A stop of the daemon ends problems for lack of evidence. They need the usual time to show again.
+        time = self._cluster.time
+        has_ended_with_pause = time.paused_ms - _STOPPING_MS <= record.quiet_ms < time.listening_ms
+        quiet_ms = time.listening_ms if has_ended_with_pause else record.quiet_ms
+        return now_ms - quiet_ms >= self._closes_after_ms
 
     def remove_record(self, record: Record) -> list[Problem]:
         """Remove an incident that has ended. Return copies of its problems that last, for another incident.

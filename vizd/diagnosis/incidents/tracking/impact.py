@@ -8,15 +8,16 @@ template, ``[a|b]`` has the forms for one shard and for several.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from vizd.diagnosis.incidents.incident import Impact
-from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
+from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
-from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, shards_of
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
+from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.phrases import duration_text, shard_count
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
-from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of", "impact_sentences"]
 
@@ -26,8 +27,10 @@ _CAUSE_MS = 30_000
 """An outage is noticed within this time of the failure that has caused it."""
 
 
-def count_outages(record: Record, statuses: Statuses, downtime: Downtime, now_ms: int) -> None:
+def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
+    statuses = cluster.statuses
+    now_ms = cluster.time.now_ms
     record.has_failed_writes |= any(each.rule_class.shows_failed_writes(each.values) for each in record.problems)
     has_had_outage = bool(record.stopped_shards or record.risk_shards)
     if not has_had_outage:
@@ -43,7 +46,7 @@ def count_outages(record: Record, statuses: Statuses, downtime: Downtime, now_ms
     for problem, status in current:
         is_about_stop = problem.traits.writes_reason is not None
         # When the daemon stops, it ends the streams that a verdict rests on. That is no end of the outage.
-        is_still_stopped = record.stopped_ms is not None and _is_unknown_by_interruption(status, statuses)
+        is_still_stopped = record.stopped_ms is not None and statuses.is_unknown_by_interruption(status)
         if is_about_stop and (status.writes == "no" or is_still_stopped):
             stopped_since_ms.append(problem.current_from_ms)
         elif not is_about_stop and status.at_risk:
@@ -52,44 +55,41 @@ def count_outages(record: Record, statuses: Statuses, downtime: Downtime, now_ms
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in current], now_ms)
     if current:
-        _count_whole_outage(record, current, downtime)
-    elif not _may_still_stall(record, statuses):
+        _count_whole_outage(record, current, cluster.shards.evidence, downtime)
+    else:
         record.time_in_outage = record.time_in_outage.follow((), now_ms)
 
 
-def _may_still_stall(record: Record, statuses: Statuses) -> bool:
-    """Return whether the shard of a stalled engine is in doubt. A start of the daemon closes its finding early."""
-    shards = shards_of(problem for problem in record.lasting if problem.rule_class.stops_engine)
-    known = (statuses.shards[shard] for shard in shards & statuses.shards.keys())
-    return any(status.at_risk or _is_unknown_by_interruption(status, statuses) for status in known)
-
-
-def _count_whole_outage(record: Record, current: Sequence[tuple[Problem, ShardStatus]], downtime: Downtime) -> None:
+def _count_whole_outage(
+    record: Record, current: Sequence[tuple[Problem, ShardStatus]], shards: Mapping[int, Shard], downtime: Downtime
+) -> None:
     """Count the time from the failure that has stopped a shard until the shard is known to take writes again."""
-    failures_ms = _failures_ms(record)
+    failures = _failures(record)
     starts_ms = []
     for problem, status in current:
-        noticed_ms = problem.current_from_ms
-        causes_ms = [failures_ms[node] for node in status.replicas if node in failures_ms]
+        # The shard may have been at risk before, for too short a time for a finding.
+        noticed_ms = min(problem.current_from_ms, shards[status.shard].trouble_ms or NEVER_MS)
+        causes_ms = [_failed_since_ms(failures[node], noticed_ms) for node in status.replicas if node in failures]
         # The shard has worked without the replicas that failed earlier.
         cause_ms = max((at_ms for at_ms in causes_ms if 0 <= noticed_ms - at_ms <= _CAUSE_MS), default=noticed_ms)
-        starts_ms.append(min(cause_ms, downtime.earliest_stop_ms(status.shard, noticed_ms, record)))
+        starts_ms.append(min(cause_ms, downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record)))
     record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=min(starts_ms)))
 
 
-def _failures_ms(record: Record) -> dict[int, int]:
-    """Return since when each node of an incident is away, or stores no writes."""
-    starts_ms = [(absence.node, absence.since_ms) for absence in record.absences if absence.end is None]
-    failures = (each for each in record.lasting if each.stops_replicas)
-    starts_ms += [(problem.node, problem.current_from_ms) for problem in failures if problem.node is not None]
-    # The earliest time of a node comes last, and so stays.
-    return dict(sorted(starts_ms, reverse=True))
+def _failures(record: Record) -> dict[int, list[ProblemSpan]]:
+    """Return the times in which each node of an incident was away, or stored no writes."""
+    spans: dict[int, list[ProblemSpan]] = {}
+    for absence in record.absences:
+        spans.setdefault(absence.node, []).append(absence.span)
+    for problem in record.problems:
+        if problem.stops_replicas and problem.node is not None:
+            spans.setdefault(problem.node, []).append((problem.current_from_ms, problem.to_ms))
+    return spans
 
 
-def _is_unknown_by_interruption(status: ShardStatus, statuses: Statuses) -> bool:
-    """Return whether a shard has no verdict about its writes while the daemon has ended the stream of a replica."""
-    streams = (statuses.nodes[node].stream for node in status.replicas if node in statuses.nodes)
-    return status.writes == "unknown" and INTERRUPTED in streams
+def _failed_since_ms(failures: Sequence[ProblemSpan], at_ms: int) -> int:
+    """Return the start of the first of a node's failures that had not ended by an instant; else ``NEVER_MS``."""
+    return min((from_ms for from_ms, to_ms in failures if to_ms is None or to_ms >= at_ms), default=NEVER_MS)
 
 
 def _add_earlier_spells(record: Record, problem: Problem) -> None:

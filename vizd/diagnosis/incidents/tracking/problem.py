@@ -14,7 +14,7 @@ from vizd.diagnosis.findings.finding import SEVERITIES, Finding
 from vizd.diagnosis.findings.rule import Rule
 from vizd.diagnosis.findings.rules import RULES
 from vizd.diagnosis.findings.traits import Traits
-from vizd.diagnosis.incidents.spans import ProblemSpan
+from vizd.diagnosis.incidents.spans import ProblemSpan, join_spans
 from vizd.eventlog.window import START, Position
 
 __all__ = [
@@ -58,7 +58,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     :ivar needs_steps: false once ``Record.series`` has its steps, or those of a problem that describes it better.
     :ivar is_recurring: its condition has returned after a recovery.
     :ivar resumed_ms: when its condition last began to hold again; 0 if it has held since ``from_ms``.
-    :ivar spells: the number of separate times in which its condition has held.
+    :ivar spells: the number of times in which its condition has held, with a recovery between them.
     :ivar earlier: the times in which the condition held before it became a problem, until the impact includes them.
     :ivar is_end_unknown: it may have ended before ``to_ms``, while the daemon did not run.
     """
@@ -135,7 +135,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         self.has_ceased = case.has_ceased(now_ms)
         self.is_recurring = case.is_recurring
         if case.recurrence is not None and case.recurrence.began_ms > max(case.since_ms, self.resumed_ms):
-            self.spells = max(self.spells, len(self.earlier)) + 1
+            self.spells = max(self.spells, len(join_spans(self.earlier))) + case.recurrence.follows_recovery
             self.resumed_ms = case.recurrence.began_ms
 
     @classmethod

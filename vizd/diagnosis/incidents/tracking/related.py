@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from vizd.diagnosis.incidents.tracking.absence import REMOVED, Absence
-from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem, courses_of
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem, courses_of, nodes_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.status import PARTITIONED, UNREACHABLE
@@ -205,8 +205,9 @@ def _is_critical(problem: Problem) -> bool:
 
 
 def _was_away(record: Record, node: int | None) -> bool:
-    is_explained = any(problem.traits.explains_absence and problem.node == node for problem in record.lasting)
-    return is_explained or any(absence.node == node for absence in record.absences)
+    # A node whose start fails or hangs can be down without an absence, because it is connected.
+    not_started = nodes_of(each for each in record.lasting if each.traits.explains_absence and _is_critical(each))
+    return node in not_started or any(absence.node == node for absence in record.absences)
 
 
 def _is_part_of_loop(record: Record, problem: Problem) -> bool:

@@ -38,6 +38,7 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     :ivar is_unprobed: the other members can't confirm it, because they have all confirmed an earlier death.
     :ivar was_down: the node counted as failed before it had a successor.
     :ivar failed_starts: the successors that have ended before they worked.
+    :ivar last_start_ms: for how long the last of them ran.
     :ivar is_of_twin: the present successor is a twin.
     :ivar has_twin_worked: that twin has worked before ``ended_ms``, and so probably in another cluster.
     :ivar runs_until_ms: a further process was refused while the twin had the number. It may be the node, and counts as
@@ -55,6 +56,7 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     has_twin_worked: bool = False
     runs_until_ms: int = 0
     sightings: Sightings = Sightings()
+    last_start_ms: int = 0
 
     @property
     def is_unseen(self) -> bool:
@@ -79,18 +81,22 @@ class Deaths:
     """
 
     def __init__(
-        self, time: LogTime, members: Mapping[int, Member], contests: Contests, on_return: Callable[[int], None]
+        self, time: LogTime, members: Mapping[int, Member], contests: Contests, on_change: Callable[[int], None]
     ) -> None:
-        """:param on_return: is called with a node that may be back although its stream has not changed."""
+        """:param on_change: is called with a node whose death has changed although its stream has not."""
         self.by_node: dict[int, Death] = {}
         self._time = time
         self._members = members
         self._contests = contests
-        self._on_return = on_return
+        self._on_change = on_change
 
     def is_still_down(self, node: int) -> bool:
         """Return whether a node counted as failed, and its successor has not changed that."""
         return self.is_held_dead(node) and self.by_node[node].was_down
+
+    def is_beyond_doubt(self, node: int) -> bool:
+        """Return whether a node is held dead, and its successor is a twin or follows a start that has failed."""
+        return self.is_held_dead(node) and (self.by_node[node].is_of_twin or self.by_node[node].failed_starts > 0)
 
     def is_awaiting_work(self, node: int) -> bool:
         """Return whether a node has a successor that has not been seen working."""
@@ -111,7 +117,7 @@ class Deaths:
         """End the death of a node, if it has one."""
         death = self.by_node.pop(node, None)
         if death is not None and death.died_ms:
-            self._on_return(node)
+            self._on_change(node)
 
     # Marks.
 
@@ -126,6 +132,7 @@ class Deaths:
             # After a restart of the daemon, the twin can connect first. Only Swim then shows the end of the node.
             unnoticed = Death(refused.incarnation, now_ms, died_ms=now_ms, is_of_twin=True, has_twin_worked=True)
             self.by_node[node] = replace(self.by_node.get(node, unnoticed), runs_until_ms=now_ms + RETRYING_MS)
+            self._on_change(node)
         if refused.incarnation not in member.twins_ms:
             newest = [*member.twins_ms.items(), (refused.incarnation, now_ms)][-_MAX_TWINS:]
             # The mapping is replaced, because the copies for keyframes share it.
@@ -169,6 +176,7 @@ class Deaths:
             is_unprobed=death.is_unprobed or self._is_unprobed(node),
             was_down=death.was_down or was_dead or now_ms - died_ms >= _OVERDUE_MS,
             failed_starts=death.failed_starts + (bool(death.died_ms) and not death.is_of_twin),
+            last_start_ms=died_ms - before.process_ms,
             is_of_twin=publisher.incarnation in before.twins_ms,
             has_twin_worked=not member.is_new,
             runs_until_ms=0,
@@ -207,6 +215,7 @@ class Deaths:
             confirmed_ms = death.confirmed_ms or (at_ms if event.kind == "Confirm" else 0)
             sightings = death.sightings.including(event.kind, at_ms)
             self.by_node[node] = replace(death, confirmed_ms=confirmed_ms, sightings=sightings)
+            self._on_change(node)
 
     def _is_intruder(self, node: int) -> bool:
         """Return whether a node may belong to another cluster, whose nodes see each other alive, too."""
@@ -236,6 +245,7 @@ class Deaths:
         for node, death in list(self.by_node.items()):
             if 0 < death.runs_until_ms <= now_ms:
                 self.by_node[node] = replace(death, runs_until_ms=0)
+                self._on_change(node)
             elif death.died_ms and not death.runs_until_ms and self._is_over(node, death):
                 self.end(node)
 

@@ -43,7 +43,7 @@ VOUCHED = "vouched"
 UNSEEN = "unseen"
 """It sends no data, and may run."""
 GONE = "gone"
-"""Its process has ended."""
+"""Its process has ended. A twin, or a process whose start will fail too, may have its number."""
 
 APPLYING_MS = 3_000
 """A follower applies and reports a write within this time, unless its events come from a backlog."""
@@ -97,7 +97,7 @@ class Members:
         self.forget_after_ms = forget_after_ms
         self.reports = Reports()
         self.contests = Contests(time, self.evidence)
-        self.deaths = Deaths(time, self.evidence, self.contests, on_return=self.reconsider_reported)
+        self.deaths = Deaths(time, self.evidence, self.contests, on_change=self.reconsider_reported)
         self.labels = Labels()
         self.former: dict[int, FormerMember] = {}
         self.unpublished: set[int] = set()
@@ -464,10 +464,11 @@ class Members:
             return changes
         for node in sorted(changes.nodes | changes.reported | self._judge.update_isolated()):
             before = self._statuses.nodes.get(node)
+            liveness_before = self.liveness(node)
             self._judge.update_status(node)
-            if self._statuses.nodes.get(node) is not before:
-                changes.nodes.add(node)
             self._update_liveness(node)
+            if self._statuses.nodes.get(node) is not before or self.liveness(node) != liveness_before:
+                changes.nodes.add(node)
         changes.nodes.update(self.absent.judge())
         return changes
 
@@ -481,7 +482,7 @@ class Members:
             self.liveness_counts[before] -= 1
         status = self._statuses.nodes.get(node)
         if status is not None:
-            liveness = self._liveness[node] = _liveness_of(status)
+            liveness = self._liveness[node] = GONE if self.deaths.is_beyond_doubt(node) else _liveness_of(status)
             self.liveness_counts[liveness] += 1
 
     # Keyframes.
@@ -491,7 +492,7 @@ class Members:
         return [(node, replace(member)) for node, member in self.evidence.items()]
 
     def restore(self, rows: Iterable[tuple[int, Member]], former: Iterable[tuple[int, FormerMember]]) -> None:
-        """Restore the members from a keyframe, after the statuses and the reports."""
+        """Restore the members from a keyframe, after the statuses, the reports and the deaths."""
         self.former.update(former)
         for node, former_member in self.former.items():
             self.labels.set_label(node, former_member.label)

@@ -47,6 +47,8 @@ _RELOAD_MS = 1_000
 """The time for a node to connect again after a proxy has closed its stream."""
 _MAX_START_MS = 60_000
 """A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
+_QUICK_START_MS = 5_000
+"""An ordinary start shows within this time of its connect that it works."""
 _CATCHING_UP_MS = 20_000
 """A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
 recording of watched nodes, its shards took writes again after up to 15 s."""
@@ -235,6 +237,11 @@ class Member(msgspec.Struct, array_like=True):
     def is_starting(self, now_ms: int) -> bool:
         """Return whether it has restarted, and may be too early in its start to answer the other nodes."""
         return self.awaits_contact and now_ms - self.process_ms < _MAX_START_MS
+
+    def returned_ms(self, now_ms: int) -> int:
+        """Return since when a node is back that has just shown that. A quick start counts from its connect."""
+        is_quick_start = self.stream == TALKING and now_ms - self.process_ms <= _QUICK_START_MS
+        return self.process_ms if is_quick_start else now_ms
 
     def may_be_starting(self, now_ms: int) -> bool:
         """Return whether its process is so new that it may not work with the other nodes yet."""

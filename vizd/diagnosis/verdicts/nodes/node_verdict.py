@@ -146,7 +146,7 @@ class NodeJudge:
         """Return the current status of a member. If the member has turned out dead, also set its ``is_dead``."""
         member = self._members[node]
         # The reports about a talking node count only through ``update_isolated``.
-        reported = set() if member.stream == TALKING else self._reported_states(node)
+        reported = set() if member.stream == TALKING else self._reported_states(node, before)
         # Reports that may be history add nothing, and take nothing away from what newer ones have shown.
         if member.awaited_until_ms:
             reported &= {before.state} if before else set()
@@ -167,7 +167,7 @@ class NodeJudge:
             watched=member.is_watched,
         )
 
-    def _reported_states(self, node: int) -> set[str]:
+    def _reported_states(self, node: int, before: NodeStatus | None) -> set[str]:
         """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
         member = self._members[node]
         is_missed_by_all = member.stream == CLOSED and bool(self._isolated) and self._is_missed_by_all(node)
@@ -188,6 +188,9 @@ class NodeJudge:
             if is_talking and (is_shared or report.reporter not in self._isolated):
                 is_in_doubt = may_be_cut_off and report.since_ms < member.stream_ms
                 states.add(SUSPECT if is_in_doubt else report.state)
+            # That the daemon has ended the stream of a reporter takes nothing away from what its report has shown.
+            elif reporter is not None and reporter.stream == INTERRUPTED and before and before.state == report.state:
+                states.add(report.state)
         return states
 
     def _is_missed_by_all(self, node: int) -> bool:

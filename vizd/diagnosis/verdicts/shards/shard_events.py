@@ -140,8 +140,8 @@ class ShardEvents:
             self._store.to_judge.add(number)
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
-            # A write from the buffer of a node that has only just connected says nothing about the present.
-            is_buffered = node in self._members and at_ms < self._members[node].stream_ms
+            # A write from before the node's connect, or from a pause of the daemon, says nothing about the present.
+            is_buffered = node in self._members and at_ms < max(self._members[node].stream_ms, self._time.listening_ms)
             self._process_commit(number, shard, node, at_ms if is_buffered else self._time.now_ms)
         self._members.end_start(node)
         is_doubted = node in self._members and bool(self._members[node].missed_by)

@@ -88,6 +88,11 @@ class Shard(msgspec.Struct, array_like=True):
         steady = (replica for replica in self.group.replicas.values() if replica.steady_since_ms <= from_ms)
         return self.progress.elected_ms < from_ms and any(replica.applied_ms > last_due_ms for replica in steady)
 
+    @property
+    def is_stalled_in_trouble(self) -> bool:
+        """Whether it is in trouble, and one of its engines stalls. A few writes still end then, and are no recovery."""
+        return self.trouble_ms is not None and bool(self.stalled)
+
     def judge_again(self, at_ms: int) -> None:
         """Ask for a new verdict at this time, unless one is already due earlier."""
         if self.due_ms is None or at_ms < self.due_ms:

@@ -80,7 +80,8 @@ class ShardJudge:
         has_outage = self._risk_judge.has_outage(shard)
         writes = self._writes_judge.judge_writes(shard, quorum, leader_state, before, has_outage=has_outage)
         was_stopped = before is not None and before.writes == "no"
-        if writes.reason in REFUTED_BY_WRITES and self._new_writes.are_applied(shard, quorum, was_stopped=was_stopped):
+        may_be_refuted = writes.reason in REFUTED_BY_WRITES and not shard.is_stalled_in_trouble
+        if may_be_refuted and self._new_writes.are_applied(shard, quorum, was_stopped=was_stopped):
             writes = _UNREPORTED if quorum.is_possible else _MAJORITY_UNSEEN
             shard.leaderless = None
             if leader_state.state == "none":

@@ -191,7 +191,7 @@ class WritesJudge:
             return stalled
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
-        if self._is_seen_committing(shard, quorum, leader):
+        if self._is_seen_committing(shard, quorum, leader) and not shard.is_stalled_in_trouble:
             shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
             return _MAJORITY
 

@@ -22,6 +22,7 @@ from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disk_pauses import PauseJudge
 from vizd.diagnosis.verdicts.storage.disks import Disks, NodeFsyncs
 from vizd.diagnosis.verdicts.storage.replica_fsyncs import ReplicaFsyncs
+from vizd.diagnosis.verdicts.storage.span import Engine
 from vizd.eventlog.window import Position
 from vizd.state.timeline.fold import Timeline
 
@@ -110,6 +111,13 @@ class Shards:
     def has_replicas(self, node: int) -> bool:
         """Return whether a node is a replica or the last leader of any shard."""
         return node in self._store.index.by_node
+
+    def reported_ms(self, engine: Engine) -> int:
+        """Return the start of the second in which an engine last had an event; 0 if it is no replica."""
+        node, number = engine
+        shard = None if number is None else self.evidence.get(number)
+        replica = shard.group.replicas.get(node) if shard else None
+        return replica.seen_s * 1_000 if replica else 0
 
     def affected_by(self, nodes: Collection[int]) -> set[int]:
         """Return the shards whose majority can depend on these nodes, also if they are not known as replicas."""

@@ -4,7 +4,7 @@ NoriKV reports no failure of a flush or a compaction, and no end of a stall. The
 for ``vizd.diagnosis.engines``. A span is *open* while a further event may belong to it.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy
 from itertools import chain
 from typing import Any, NamedTuple
@@ -60,6 +60,10 @@ _MAX_LAG_MS = 30_000
 like a lag, too."""
 _MAX_CLOCK_STEP_MS = 10_000
 """If the timestamps put an end further than this into the future, the clock of its node was set meanwhile."""
+_CLOSING_MS = 3_000
+"""A former replica closes its engine within this time of a move."""
+_STAYING_MS = 15_000
+"""An engine that stays open shows that within this time of a move: it reports at least every 10 s."""
 _MAX_OUTCOMES = 16
 """After this many outcomes, a span no longer follows the disconnects of a node that is flapping."""
 _STALLS = kind_table(lambda kind: str(kind) == "Lsm.L0Stall")
@@ -80,6 +84,7 @@ class OpenSpan(msgspec.Struct, array_like=True, eq=False):
         started since its last event.
     :ivar seqnos: of a flush: how many writes it stores. It has fewer entries if they repeat keys.
     :ivar last_report: of a stall: its outcome if no further report follows.
+    :ivar moved_ms: when a replica of its shard last moved, which may have been its own; 0 if none has.
     """
 
     span: Span
@@ -90,6 +95,7 @@ class OpenSpan(msgspec.Struct, array_like=True, eq=False):
     is_overtaken: bool = False
     seqnos: int = 0
     last_report: Outcome | None = None
+    moved_ms: int = 0
 
 
 class SpanChange(NamedTuple):
@@ -130,7 +136,9 @@ class Spans:
     MAX_OPEN = 32_768
     MAX_PER_ENGINE = 32
 
-    def __init__(self, time: LogTime, members: Members) -> None:
+    def __init__(self, time: LogTime, members: Members, reported_ms: Callable[[Engine], int]) -> None:
+        """:param reported_ms: returns when an engine last had any event; 0 if that is not known."""
+        self._reported_ms = reported_ms
         self.of_window: list[SpanChange] = []
         self.closed: list[Span] = []
         self._time = time
@@ -169,8 +177,9 @@ class Spans:
             case "L0Stall":
                 self._report_stall(engine, event)
             case "Cutover":
-                # A former replica closes its engine, and reports nothing more.
-                self.doubt(opened for opened in self if opened.span.shard == event.shard)
+                for opened in self:
+                    if opened.span.shard == event.shard:
+                        opened.moved_ms = self._time.now_ms
             case _:
                 self._process_compaction(engine, event)
 
@@ -332,7 +341,8 @@ class Spans:
 
     def _is_overdue(self, opened: OpenSpan, member: Member) -> bool:
         """Return whether a flush would have ended. Only the time counts in which its end could have arrived."""
-        if member.is_waiting:
+        is_move_undecided = self._may_have_moved(opened) and member.heard_ms < opened.moved_ms + _STAYING_MS
+        if member.is_waiting or is_move_undecided:
             return False
         memtable_bytes = opened.span.details.get("in_bytes", _ASSUMED_MEMTABLE_BYTES)
         allowed_ms = FLUSH_MS + memtable_bytes * 1_000 // _MIB + min(member.lag_ms, _MAX_LAG_MS)
@@ -344,7 +354,12 @@ class Spans:
 
     def _may_lack_events(self, opened: OpenSpan) -> bool:
         member = self._members.evidence.get(opened.span.node)
-        return opened.is_doubted or (member is not None and member.lost_ms >= opened.span.from_ms)
+        has_lost = member is not None and member.lost_ms >= opened.span.from_ms
+        return opened.is_doubted or has_lost or self._may_have_moved(opened)
+
+    def _may_have_moved(self, opened: OpenSpan) -> bool:
+        """Return whether the engine of a span has reported nothing since a move, as a former replica does."""
+        return opened.moved_ms > 0 and self._reported_ms(opened.span.engine) <= opened.moved_ms + _CLOSING_MS
 
     # The table.
 
