@@ -68,8 +68,8 @@ ALLOWED_PACKAGES = {
     "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.private_file", "util.set_aside", "util.suspend"),
     "incident_file": ("util.paths", "client", "events", "wire", "eventlog", "state", "folds"),
-    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
-            "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
+    "cli": ("client", "events", "messages.stops", "incident_file", "sim", "watch", "wire",
+            "diagnosis.notify.message", "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
             "diagnosis.verdicts.phrases", "util.name_hints", "util.printable", "util.time_units", "util.waiting_write"),
 }  # fmt: skip

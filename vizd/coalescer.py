@@ -18,7 +18,7 @@ from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.eventlog.open_range import MAX_CLIENT_AHEAD_MS, OpenRange
-from vizd.eventlog.requests import OperatorRequest
+from vizd.eventlog.requests import Carried
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.allowance import Allowance, CpuTimes
 from vizd.ingest.inbox import Inbox
@@ -175,7 +175,7 @@ class Coalescer(Service):
         self._divide_tick = divide_tick
         self._allowance = Allowance(coalesce_ms)
         self._loop = _TickLoop(self._run_iteration, coalesce_ms / 1000, reactor, monotonic)
-        self._requests: list[OperatorRequest] = []
+        self._requests: list[Carried] = []
         """Those of operators, for the next window. They are not in the inbox, which only the gRPC thread may fill."""
         self._empty_ticks = 0
         """The ticks since the last one with messages."""
@@ -258,7 +258,7 @@ class Coalescer(Service):
                 self._loop.wake()
         return OpenRange(builder.complete_before_ms, ahead_ms)
 
-    def submit(self, request: OperatorRequest) -> None:
+    def submit(self, request: Carried) -> None:
         """Append a request with the next tick, however full the inbox is. The caller limits their number."""
         self._requests.append(request)
         self._empty_ticks = 0
@@ -266,7 +266,7 @@ class Coalescer(Service):
             # Not at once: waking appends a window, and the caller may be a listener of the log.
             self._call_from_thread(self._wake)
 
-    def withdraw(self, request: OperatorRequest) -> bool:
+    def withdraw(self, request: Carried) -> bool:
         """Take back a request of ``submit``. Return false if it is in a window already."""
         if request not in self._requests:
             return False
@@ -304,7 +304,7 @@ class Coalescer(Service):
             self._build_window(group)
         self._build_window(last_group, requests)
 
-    def _build_window(self, messages: _Messages, requests: Sequence[OperatorRequest] = ()) -> None:
+    def _build_window(self, messages: _Messages, requests: Sequence[Carried] = ()) -> None:
         self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000), requests)
 
     def _report_failure(self, why: Exception) -> None:

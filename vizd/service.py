@@ -29,6 +29,7 @@ from vizd.daemon.parts import create_parts
 from vizd.daemon.ports import create_http, create_ingest, left_by_nodes, log_addresses, own_grpc_target
 from vizd.daemon.process_end import STOP_LIMIT_S
 from vizd.daemon.simulation_guard import SimulationGuard
+from vizd.daemon.stop_questions import StopQuestions
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.daemon.updates import ClusterUpdates
 from vizd.diagnosis.archive.directory import Directory
@@ -165,7 +166,10 @@ class Vizd(MultiService):
         self.status: DaemonStatus = self._create_status(expiry_warnings, archive)
         heartbeat = create_heartbeat(context, folds, self._staleness, self.status, notifier)
         metrics = _create_metrics(config, folds, self.status, notifier, heartbeat)
-        parts: DaemonParts = create_parts(self._stream, folds, self._present, self.status, metrics, archive, actions)
+        stop_questions = self._create_stop_questions(queries)
+        parts: DaemonParts = create_parts(
+            self._stream, folds, self._present, self.status, metrics, stop_questions.ask, archive, actions
+        )
         opened_files = None if archive is None else create_opened_files(archive, parts, reactor)
         self._http = create_http(context, parts, opened_files, self._ingest)
         self._watch = self._create_watch()
@@ -187,6 +191,7 @@ class Vizd(MultiService):
             self._ingest,
             opened_files,
             self._http,
+            stop_questions,
             expiry_warnings if certificates else None,
             self._watch,
             heartbeat,
@@ -280,6 +285,29 @@ class Vizd(MultiService):
             cluster_name=context.config.cluster_name,
             log_time=log_time,
         )
+
+    def _create_stop_questions(self, queries: ClusterQueries) -> StopQuestions:
+        def doubt() -> str:
+            stall_text = queries.stall_text()
+            if self._present.stale is not None:
+                return self._present.stale["text"]
+            if stall_text is not None:
+                return f"{stall_text[0].upper()}{stall_text[1:]}."
+            if self.status.is_draining:
+                return "The daemon is shutting down."
+            return "The daemon is overloaded, so its events may be old." if self._coalescer.is_overloaded else ""
+
+        context = self._context
+        questions = StopQuestions(
+            self._storage.folds,
+            self._present,
+            lambda: context.registry.streams,
+            self._coalescer.submit,
+            doubt,
+            context.reactor,
+        )
+        self._storage.log.listen(questions.process_window)
+        return questions
 
     def _create_watch(self) -> WatchService | None:
         context = self._context

@@ -37,6 +37,11 @@ LIMITS = {
     "grpc-timeouts": Limit("closing a gRPC connection, beyond its timeout", 5.0, "tests.ingest.test_limits.Silence"),
     "grpc-stop": Limit("stopping the gRPC server", 5.0, "tests.ingest.test_server.Stopping"),
     "scrape": Limit("CPU time of a scrape with 1,000 clients", 0.05, "tests.monitoring.test_metrics"),
+    "ok-to-stop": Limit(
+        "CPU time of ok-to-stop for 100 nodes",
+        0.05,
+        "tests.diagnosis.incidents.test_stop_answers.ScriptedStopTests",
+    ),
     "top": Limit("CPU time of a screen of vizctl top with 10,000 nodes", 5.0, "tests.cli.test_top.ScreenTests"),
     "first-data": Limit("until the page shows data", 1.0, "tests.page.test_live.OpeningTests"),
     "first-data-slow": Limit("the same with a round trip of 100 ms", 1.5, "tests.page.test_live.OpeningTests"),

@@ -14,7 +14,7 @@ from tests.support.web.served_log import serve_log
 from vizd.client.http_client import COSTLY_PATH
 from vizd.web import read_slots
 from vizd.web.api_endpoint import ApiEndpoint, PacedEndpoint
-from vizd.web.endpoints import monitoring
+from vizd.web.endpoints import monitoring, ok_to_stop
 from vizd.web.read_slots import Rank, ReadSlots, SharedReads
 from vizd.web.routes import ENDPOINTS
 from vizd.web.scheduling import ReadScheduler, Urgency
@@ -23,7 +23,10 @@ from vizd.web.site import Root
 COSTLY = [endpoint for endpoint in ENDPOINTS if getattr(endpoint, "is_costly", False)]
 # Those about the daemon itself need a whole daemon.
 ABOUT_THE_LOG = [
-    each for each in ENDPOINTS if each.__module__ != monitoring.__name__ and each.operation.method == "GET"
+    each
+    for each in ENDPOINTS
+    # ``ok_to_stop`` waits for the nodes, and has a limit of its own.
+    if each.__module__ not in (monitoring.__name__, ok_to_stop.__name__) and each.operation.method == "GET"
 ]
 PRESENT = ("/api/state", "/api/shards", "/api/storage", "/api/storage/heat", "/api/storage/fsyncs")
 

@@ -15,6 +15,7 @@ from vizd.cli.commands.history import history
 from vizd.cli.commands.incident_files import export, open_command, replay
 from vizd.cli.commands.incidents import incidents
 from vizd.cli.commands.notify import notify_test
+from vizd.cli.commands.ok_to_stop import ok_to_stop
 from vizd.cli.commands.report import report
 from vizd.cli.commands.shards import shards
 from vizd.cli.commands.silence import silence
@@ -35,6 +36,7 @@ __all__ = ["main", "vizctl"]
 _COMMANDS = (
     top,
     status,
+    ok_to_stop,
     shards,
     stats,
     state,
@@ -109,7 +111,7 @@ def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
     if isinstance(error, click.UsageError) and error.ctx:
         text += f" (see {error.ctx.command_path} --help)"
     # A monitoring script would take click's status 2 for a critical problem of the cluster.
-    if _command_name() == status.name:
+    if _command_name() in (status.name, ok_to_stop.name):
         exit_with_error(text, ExitStatus.UNKNOWN.value)
     exit_with_error(text, error.exit_code)
 

@@ -19,6 +19,7 @@ from vizd.client.address import Address, Token
 from vizd.client.http_client import HttpClient, Parameters, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
+from vizd.messages.stops import OkToStop
 
 __all__ = ["Api", "request_compactions"]
 
@@ -117,6 +118,14 @@ class Api:
         :param at_ms: the time of the answer; ``None``: now.
         """
         return await self._http.get_map("/api/shards", {"at": at_ms, **_filter_parameters(shards=shards)})
+
+    async def ok_to_stop(self, nodes: Iterable[int | str] = ()) -> OkToStop:
+        """Return ``/api/ok-to-stop``: whether some nodes may be stopped together. This takes up to 4 s.
+
+        :param nodes: their numbers, names or labels; none: each member alone.
+        """
+        names = [nodes] if isinstance(nodes, str) else map(str, nodes)
+        return cast(OkToStop, await self._http.get_map("/api/ok-to-stop", {"nodes": ",".join(names) or None}))
 
     async def insight(self) -> dict[str, Any]:
         """Return ``/api/insight``: the findings."""

@@ -7,6 +7,7 @@ clock of an opened file stands still at its end.
 import dataclasses
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from functools import cache
 from typing import Any, BinaryIO
 
 from twisted.application.service import MultiService
@@ -19,6 +20,7 @@ from vizd.daemon.parts import create_parts
 from vizd.daemon.updates import ClusterUpdates
 from vizd.diagnosis.availability.fold import MAX_STEP_MS
 from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.eventlog.interfaces import ILog
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.ingest.inbox import Inbox
@@ -96,7 +98,8 @@ class OpenedFile(MultiService):
         )
         status = _FileStatus(loaded.log, stream.clients, admission)
         metrics = Exposition(ClusterCollector(loaded.log, folds, present, Tally()))
-        parts = create_parts(stream, folds, present, status, metrics)
+        stop_answers = cache(lambda: StopAnswers(folds.cluster, folds.insight.open_findings(), present, sample=None))
+        parts = create_parts(stream, folds, present, status, metrics, lambda listener: listener(stop_answers()))
         file_times = loaded.log.running_times(MAX_STEP_MS)
         self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds, file_times=file_times)
         self.root = create_root(self.parts)

@@ -1,11 +1,13 @@
 """Joins the stream's parts, the folds and the status, for the endpoints of a daemon or of an opened incident file."""
 
+from collections.abc import Callable
 from dataclasses import fields
 from typing import Any, Protocol
 
 from vizd.actions.all_actions import Actions
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.folds import Folds
 from vizd.monitoring.metrics import Exposition
 from vizd.web.parts import DaemonParts
@@ -38,6 +40,7 @@ def create_parts(
     present: Present,
     status: Status,
     metrics: Exposition,
+    ask_about_stops: Callable[[Callable[[StopAnswers], None]], None],
     archive: Archive | None = None,
     actions: Actions | None = None,
 ) -> DaemonParts:
@@ -47,6 +50,7 @@ def create_parts(
         **stream_fields,
         position_text=stream.frames.position_text,
         present=present,
+        ask_about_stops=ask_about_stops,
         archive=archive,
         actions=actions,
         coverage=folds.coverage,

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from vizd.eventlog.marks import UNAUTHENTICATED, PublisherMark, SilenceRequest
-from vizd.eventlog.requests import BeginSilence, EndSilences, ForgetNode, OperatorRequest
+from vizd.eventlog.requests import BeginSilence, Carried, EndSilences, ForgetNode, OperatorRequest
 from vizd.eventlog.window import Window
 
 __all__ = ["RefusedTokens", "derived_silence_id", "marks_of_requests", "refused_tokens_of", "requests_of"]
@@ -49,7 +49,7 @@ def derived_silence_id(from_ms: int, nodes: Sequence[int]) -> str:
     return hashlib.sha256(subject.encode()).hexdigest()[:8]
 
 
-def marks_of_requests(requests: Iterable[OperatorRequest]) -> Iterator[PublisherMark]:
+def marks_of_requests(requests: Iterable[Carried]) -> Iterator[PublisherMark]:
     """Yield the marks that a window needs beside these requests.
 
     Release 2.0.0 ignores requests, and can share a Redis with this one. It must not keep a silence that a request has

@@ -13,14 +13,17 @@ from contextlib import suppress
 import msgspec
 
 from vizd.eventlog.marks import FORGOTTEN, PublisherId, PublisherMark
+from vizd.eventlog.roll_calls import Heard, RollCall
 
 __all__ = [
     "Acknowledge",
     "BeginSilence",
+    "Carried",
     "EndSilences",
     "ForgetNode",
     "OperatorRequest",
     "WithdrawAcknowledgement",
+    "decode_carried",
     "decode_requests",
     "encode_requests",
 ]
@@ -90,17 +93,25 @@ class ForgetNode(_Request, frozen=True, kw_only=True, tag="forget-node"):
 
 OperatorRequest = BeginSilence | EndSilences | Acknowledge | WithdrawAcknowledgement | ForgetNode
 
+Carried = OperatorRequest | RollCall | Heard
+"""What a window carries in the place of the requests."""
+
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(OperatorRequest).decode
+_decode = msgspec.msgpack.Decoder(Carried).decode
 
 
-def encode_requests(requests: Iterable[OperatorRequest]) -> list[bytes]:
+def encode_requests(requests: Iterable[Carried]) -> list[bytes]:
     """Return the MessagePack of each request."""
     return [_encode(request) for request in requests]
 
 
 def decode_requests(encoded: Iterable[bytes]) -> tuple[OperatorRequest, ...]:
-    """Return the requests from a result of ``encode_requests``, without those that only a newer version knows."""
+    """Return the requests of operators from a result of ``encode_requests``."""
+    return tuple(each for each in decode_carried(encoded) if not isinstance(each, RollCall | Heard))
+
+
+def decode_carried(encoded: Iterable[bytes]) -> tuple[Carried, ...]:
+    """Return all of a result of ``encode_requests``, except what only a newer version knows."""
     requests = []
     for each in encoded:
         with suppress(msgspec.ValidationError):

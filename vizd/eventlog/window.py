@@ -14,7 +14,8 @@ from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Protocol
 
 from vizd.eventlog.marks import PublisherMark, limit_marks, marks_of_kept_events
-from vizd.eventlog.requests import OperatorRequest
+from vizd.eventlog.requests import Carried, OperatorRequest
+from vizd.eventlog.roll_calls import Heard, RollCall
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.facet import Facet, kind_table
 from vizd.events.json_layout import split_events
@@ -124,7 +125,7 @@ class WindowDraft:
     fragments: Sequence[bytes]
     marks: Sequence[PublisherMark]
     skipped: int = 0
-    requests: Sequence[OperatorRequest] = ()
+    requests: Sequence[Carried] = ()
 
     @classmethod
     def from_stored(
@@ -134,7 +135,7 @@ class WindowDraft:
         facets: Sequence[Facet | None],
         fragments: Sequence[bytes],
         marks: Sequence[PublisherMark],
-        requests: Sequence[OperatorRequest] = (),
+        requests: Sequence[Carried] = (),
     ) -> WindowDraft:
         """Return a stored window without the events of unknown kinds, whose facets are ``None``.
 
@@ -210,6 +211,7 @@ class Window:
         readers select events by this column, without a loop in Python.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar requests: those of operators, in order of arrival. They apply after the events.
+    :ivar roll_calls: only a new window has these; one that is read from a block has none.
     :ivar counts: the number of events of each type, in the order of the catalogue.
     :ivar types: the types that occur. With this, ``kind_mask``, ``nodes`` and ``shards``, a window is its own
         ``WindowContents``.
@@ -234,6 +236,7 @@ class Window:
         "origin",
         "position",
         "requests",
+        "roll_calls",
         "seq",
         "shards",
         "skipped",
@@ -255,7 +258,13 @@ class Window:
         self.facets = draft.facets
         self.fragments = draft.fragments
         self.marks = tuple(draft.marks)
-        self.requests = tuple(draft.requests)
+        self.requests: tuple[OperatorRequest, ...] = ()
+        self.roll_calls: tuple[RollCall | Heard, ...] = ()
+        for carried in draft.requests:
+            if isinstance(carried, RollCall | Heard):
+                self.roll_calls += (carried,)
+            else:
+                self.requests += (carried,)
         self._joined: bytes | None = None
         self.skipped = draft.skipped
         self.position = Position(seq, events_before + len(draft.fragments) + draft.skipped, self.end_ms)

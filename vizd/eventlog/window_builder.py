@@ -13,7 +13,7 @@ from vizd.eventlog.clock import LogClock
 from vizd.eventlog.disguised_marks import marks_of_requests
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.requests import OperatorRequest
+from vizd.eventlog.requests import Carried
 from vizd.eventlog.window import WindowDraft
 from vizd.events.facet import Facet
 
@@ -56,7 +56,7 @@ class _Content:
     facets: list[Facet] = field(default_factory=list)
     fragments: list[bytes] = field(default_factory=list)
     marks: list[PublisherMark] = field(default_factory=list)
-    requests: Sequence[OperatorRequest] = ()
+    requests: Sequence[Carried] = ()
 
 
 class WindowBuilder:
@@ -122,7 +122,7 @@ class WindowBuilder:
         messages: Iterable[ReceivedMessage],
         now_ms: int,
         monotonic_ms: int,
-        requests: Sequence[OperatorRequest] = (),
+        requests: Sequence[Carried] = (),
     ) -> None:
         """Append the messages since the last tick, and after them the requests of operators.
 

@@ -16,6 +16,7 @@ from vizd.diagnosis.engines.fold import Storage
 from vizd.diagnosis.findings.fold import Insight
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.eventlog.window import Position
@@ -60,6 +61,7 @@ class DaemonParts(StreamParts):
     :ivar file_slots: limits how many incident files are made from the log at a time.
     :ivar position_text: returns a position as the text that clients use.
     :ivar present: what the folds cannot know: whether their results are stale, and which silences hold now.
+    :ivar ask_about_stops: calls a function with the answers about stopping nodes, as soon as there are some.
     :ivar health: returns the HTTP status and the body of ``/health``.
     :ivar ready: the same for ``/ready``.
     :ivar stats: returns the body of ``/api/stats``.
@@ -83,6 +85,7 @@ class DaemonParts(StreamParts):
     silences: Silences
     availability: Availability
     present: Present
+    ask_about_stops: Callable[[Callable[[StopAnswers], None]], None]
     health: Callable[[], tuple[int, dict[str, Any]]]
     ready: Callable[[], tuple[int, dict[str, Any]]]
     stats: Callable[[], dict[str, Any]]

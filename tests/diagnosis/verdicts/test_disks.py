@@ -13,7 +13,7 @@ from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.messages import Messages
-from vizd.diagnosis.incidents.text.node_advice import is_safe_to_end
+from vizd.diagnosis.verdicts.stops.stop_judge import is_safe_to_end
 from vizd.events.watchers import STAND_IN
 
 ALL_LED = "All 3 nodes are up, all 12 shards have a leader."

@@ -18,7 +18,7 @@ from vizd.daemon.log_service import disconnect_mark, known_publishers
 from vizd.diagnosis.findings.finding import Finding
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.requests import OperatorRequest
+from vizd.eventlog.requests import Carried
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
@@ -68,6 +68,7 @@ class SimulatedDaemon:
 
     :ivar told: each version of each finding in order, with ``opened``, ``updated`` or ``closed``.
     :ivar allowance: the events that the nodes may deliver in a tick; ``None``: no limit.
+    :ivar after_fold: is called with each window that the present process of the daemon has folded.
     :ivar folded_ms: the end of the window that is being folded, or was folded last.
     """
 
@@ -83,17 +84,19 @@ class SimulatedDaemon:
         self.start_ms = self.now_ms = self.folded_ms = start_ms
         self.allowance = allowance
         self._tick_ms = tick_ms
+        self.tick_s = tick_ms / 1_000
         self._start_process(Folds(Settings(_KEPT_MS)))
 
     def _start_process(self, folds: Folds) -> None:
         """Create all that ends with the process of the daemon."""
         self.folds = folds
+        self.after_fold: Callable[[Window], None] = lambda _: None
         self.insight, self.incidents = folds.insight, folds.incidents
         self.insight.listen(lambda finding, word: self.told.append((finding, word)))
         self.loop = _SimulatedLoop()
         self.loop.now_s = (self.now_ms - self.start_ms) / 1_000
         self._inbox = Inbox()
-        self._requests: list[OperatorRequest] = []
+        self._requests: list[Carried] = []
         self._inbox.allowance = self.allowance
         self._builder = WindowBuilder(self.log, self.now_ms, self.now_ms - self.start_ms)
         self.calls = self.loop.run_until_complete(self._made_calls())
@@ -130,12 +133,12 @@ class SimulatedDaemon:
         """Store a mark in the next window."""
         self._inbox.append_mark(mark)
 
-    def submit(self, request: OperatorRequest) -> None:
+    def submit(self, request: Carried) -> None:
         """Store the request of an operator in the next window."""
         self._requests.append(request)
 
     async def _made_calls(self) -> PublishCalls:
-        registry = Registry()
+        registry = self.registry = Registry()
         for publisher in known_publishers(self.folds.publishers):
             registry.add_stored_publisher(publisher)
         return PublishCalls(registry, self._inbox, lambda: self.now_ms, lambda *_: None, lambda *_: lambda: None)
@@ -183,6 +186,7 @@ class SimulatedDaemon:
             window = self._unfolded.popleft()
             self.folded_ms = window.end_ms
             _fold(self.folds, window)
+            self.after_fold(window)
 
     def end(self) -> Self:
         """Close the event loop, as a daemon does that is killed. ``run`` then needs ``start_again``."""

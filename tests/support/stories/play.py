@@ -43,10 +43,10 @@ _MAX_CALM_S = 800
 
 
 def play(story: Story, receivers: Sequence[FakeReceiver] = (PAGER, CHAT)) -> Outcome:
-    return _Player(story, receivers).play()
+    return Player(story, receivers).play()
 
 
-class _Player(Simulation):
+class Player(Simulation):
     def __init__(self, story: Story, receivers: Sequence[FakeReceiver]) -> None:
         rate = _EVENTS_PER_SHARD * story.shards
         super().__init__("healthy", rate, tick_ms=_TICK_MS, seed=story.seed, nodes=story.nodes, shards=story.shards)

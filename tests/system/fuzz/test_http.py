@@ -15,7 +15,7 @@ PATHS = (
     "/api/insight", "/api/incidents", "/api/reachability", "/api/copies", "/api/shards",
     "/api/storage", "/api/storage/fsyncs", "/api/storage/heat", "/api/openapi.json", "/api/asyncapi.json",
     "/api/operator", "/api/silences", "/api/silences/1", "/api/incidents/x.1/acknowledgement", "/api/nodes/1",
-    "/ws/events", "/nowhere", "/../etc/passwd", "*", "",
+    "/api/ok-to-stop", "/ws/events", "/nowhere", "/../etc/passwd", "*", "",
 )  # fmt: skip
 METHODS = ("GET", "GET", "GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "TRACE", "CONNECT", "NONSENSE", "get")
 NAMES = (

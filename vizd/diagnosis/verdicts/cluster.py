@@ -65,6 +65,7 @@ class Cluster:
     :ivar have_refusals_changed: that window has changed the clause of ``token_refusals``.
     :ivar has_forgotten_simulation: that window has removed all members and shards, which were simulated. It has no
         events.
+    :ivar is_rewound: the evidence is of a later time than the statuses, see ``rewind``.
     """
 
     def __init__(
@@ -103,6 +104,7 @@ class Cluster:
         self.process_changes: dict[int, ProcessChange] = {}
         self.replaced_marks: set[int] = set()
         self.has_forgotten_simulation = False
+        self.is_rewound = False
         self._stream_marks = StreamMarks(self.time, self.members)
         self.swim_events = SwimEvents(self.time, self.members)
         self._watch_events = WatchEvents(self.time, self.members)
@@ -223,6 +225,7 @@ class Cluster:
 
         :param at_ms: the time of the log at ``position``.
         """
+        self.is_rewound = True
         self.time.now_ms = at_ms
         self.time.position = position
         self.history.rewind(at_ms)

@@ -20,7 +20,7 @@ from twisted.logger import Logger
 
 from vizd.eventlog.block import FacetTable
 from vizd.eventlog.marks import PublisherMark, SilenceRequest
-from vizd.eventlog.requests import decode_requests, encode_requests
+from vizd.eventlog.requests import decode_carried, encode_requests
 from vizd.eventlog.window import Position, Window, WindowDraft, count_by_type
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import FacetRow, Facets
@@ -150,7 +150,7 @@ class EntryDecoder:
         facets = [table[index] for index in content.facet_indexes]
         fragments = split_events(content.text)
         marks = content.marks + [request.to_mark() for request in content.silences]
-        requests = decode_requests(content.requests)
+        requests = decode_carried(content.requests)
         return WindowDraft.from_stored(
             stored.start_ms, length_ms=0, facets=facets, fragments=fragments, marks=marks, requests=requests
         )

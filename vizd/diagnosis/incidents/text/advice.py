@@ -11,7 +11,6 @@ from vizd.diagnosis.findings.rule import Guidance, Rule
 from vizd.diagnosis.incidents.incident import Advice
 from vizd.diagnosis.incidents.text.node_advice import (
     LostMajorities,
-    is_safe_to_end,
     logs_text,
     node_actions,
     node_checks,
@@ -33,9 +32,10 @@ from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.partitions import Sides
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED
 from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED, ShardStatus
+from vizd.diagnosis.verdicts.stops.stop_judge import is_safe_to_end
 from vizd.diagnosis.verdicts.storage.disk_probes import HANGING
 
-__all__ = ["past_advice", "present_advice"]
+__all__ = ["action_against", "past_advice", "present_advice"]
 
 _MAX_ADVICE = 3
 """An incident has at most this many items of advice. The runbook has more for each cause."""
@@ -128,6 +128,11 @@ def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvi
             actions.append(Advice(_fill_in(cluster, rule.advice.action, current)))
         advice.checks.append(_rule_check(cluster, rule, of_rule))
     return advice
+
+
+def action_against(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
+    """Return what to do about some problems that last, with a text for each of their rules."""
+    return [_fill_in(cluster, rule.advice.action, of_rule) for rule, of_rule in group_by_rule(problems)]
 
 
 def _acceptance(cluster: Cluster, displacement: Problem) -> Advice:

@@ -15,7 +15,9 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.members import SEEN
 from vizd.diagnosis.verdicts.nodes.partitions import Sides
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED, inflected, shard_count, shards_text
-from vizd.diagnosis.verdicts.status import UNREACHABLE, UNUSED_REASONS, WritesReason
+from vizd.diagnosis.verdicts.status import UNREACHABLE, WritesReason
+from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks
+from vizd.diagnosis.verdicts.stops.stop_judge import StopJudge
 
 __all__ = ["MAX_NUMBERS", "effects_of", "side_sentences", "total_sentences", "unopened_clauses"]
 
@@ -166,13 +168,10 @@ def unopened_clauses(cluster: Cluster, nodes: Iterable[int]) -> Iterator[str]:
     """Yield which shards in use some nodes have not opened since their restart, and a warning; or nothing."""
     members = cluster.members
     restarted = {node for node in nodes if members.liveness(node) == SEEN and members[node].is_restart}
-    shards_by_node: dict[int, list[int]] = {}
-    for number, shard in cluster.shards.evidence.items() if restarted else ():
-        # This saves the counting for most shards.
-        is_open = all(members.has_open(node, replica.seen_s) for node, replica in shard.group.replicas.items())
-        if not is_open and cluster.statuses.shards[number].writes_reason not in UNUSED_REASONS:
-            for node in restarted.intersection(cluster.shards.quorums.of(shard).unopened):
-                shards_by_node.setdefault(node, []).append(number)
+    # The others may only not have reported their shards yet.
+    listed = [node for node in restarted if members[node].is_watched or members[node].has_listed_shards]
+    judge = StopJudge(cluster, EvidenceChecks(cluster))
+    shards_by_node = {node: unopened for node in listed if (unopened := judge.unopened_by(node))}
     if shards_by_node:
         shards = shards_text(set().union(*shards_by_node.values()))
         yield members.labels.clause(f"{{node}} [has not|have not all] opened {shards} yet", shards_by_node)

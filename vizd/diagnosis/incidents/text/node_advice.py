@@ -23,7 +23,6 @@ from vizd.eventlog.marks import CLOSED, SILENT
 
 __all__ = [
     "LostMajorities",
-    "is_safe_to_end",
     "logs_text",
     "lost_majorities",
     "may_be_locked_out",
@@ -33,8 +32,6 @@ __all__ = [
 
 _LONG_ABSENCE_MS = 240_000
 """Before this, a node is more likely to come back than to be gone for good. A host needs minutes to restart."""
-_STEADY_MS = 10_000
-"""A node or a disk that has recovered counts as reliable after this time. A fault that flaps returns sooner."""
 _RULES_BY_KIND = {kind: RULES_BY_NAME[name] for name in CAUSES for kind in RULES_BY_NAME[name].traits.absence_kinds}
 """The rule whose advice fits a node that may be running, by the kind of its absence; the worst first."""
 
@@ -79,34 +76,6 @@ def _sufficient_nodes(cluster: Cluster, shards: Sequence[int]) -> set[int]:
     stalled.update(filter(cluster.shards.disks.has_missed_writes, quorum.voters))
     working = {node for node in quorum.voters if cluster.members.is_up(node)} - stalled
     return {node for node in quorum.gone if quorum.is_majority(working | {node})}
-
-
-def is_safe_to_end(cluster: Cluster, node: int) -> bool:
-    """Return whether all other replicas of a node's shards work steadily, and are a majority without it."""
-    peers: set[int] = set()
-    for number in cluster.shards.of_node(node):
-        shard = cluster.shards.evidence[number]
-        quorum = cluster.shards.quorums.of(shard)
-        others = set(quorum.voters) - {node}
-        if not quorum.is_majority(others.difference(quorum.unopened, shard.stalled)):
-            return False
-        peers |= others
-    return all(_works_steadily(cluster, peer) for peer in peers)
-
-
-def _works_steadily(cluster: Cluster, node: int) -> bool:
-    disks = cluster.shards.disks
-    probe = disks.probes.evidence.get(node)
-    if (
-        not cluster.members.is_up(node)
-        or disks.has_stopped(node)
-        or disks.has_missed_writes(node)
-        or disks.has_errors(node)
-        or (probe and probe.slow_ms)
-    ):
-        return False
-    changed_ms = max(cluster.statuses.nodes[node].changed_ms, probe.since_ms if probe else 0)
-    return cluster.time.now_ms - changed_ms > _STEADY_MS
 
 
 # Actions.

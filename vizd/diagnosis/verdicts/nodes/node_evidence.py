@@ -16,6 +16,7 @@ from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 
 __all__ = [
+    "CATCHING_UP_MS",
     "LEAVING_MS",
     "MAX_CONFIRMATIONS",
     "RECONNECT_MS",
@@ -49,7 +50,7 @@ _MAX_START_MS = 60_000
 """A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
 _QUICK_START_MS = 5_000
 """An ordinary start shows within this time of its connect that it works."""
-_CATCHING_UP_MS = 20_000
+CATCHING_UP_MS = 20_000
 """A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
 recording of watched nodes, its shards took writes again after up to 15 s."""
 _REFUSING_MS = 5_000
@@ -315,7 +316,7 @@ class Member(msgspec.Struct, array_like=True):
         """End all doubts if it has contact, and has had the time to catch up. Return whether any have ended."""
         # The Swim of NoriKV keeps a restarted node as failed, so no report would ever end these doubts.
         is_doubted = self.is_unproven or bool(self.missed_by)
-        if not is_doubted or not self.has_contact or now_ms - self.process_ms < _CATCHING_UP_MS:
+        if not is_doubted or not self.has_contact or now_ms - self.process_ms < CATCHING_UP_MS:
             return False
         self.is_unproven = False
         self.missed_by = frozenset()

@@ -128,7 +128,7 @@ class Quorums:
 
     def of(self, shard: Shard) -> Quorum:
         """Return the quorum of a shard, from the cache if another shard has the same replicas."""
-        replicas = self._replicas_of(shard)
+        replicas = self.replicas_of(shard)
         quorum = self._cache.get(replicas)
         if quorum is None:
             if len(self._cache) >= _MAX_CACHED:
@@ -138,14 +138,15 @@ class Quorums:
 
     def has_working_majority(self, shard: Shard) -> bool:
         """Return whether the ``working`` replicas of a shard are a majority. This is quicker than ``of``."""
-        replicas = self._replicas_of(shard)
+        replicas = self.replicas_of(shard)
         # Only the whole count shows how many of the unknown replicas are up.
         if len(replicas.voters) < replicas.size:
             quorum = self.of(shard)
             return quorum.is_majority(quorum.working)
         return 2 * len(_working_voters(self._members, replicas)) > len(replicas.voters)
 
-    def _replicas_of(self, shard: Shard) -> _Replicas:
+    def replicas_of(self, shard: Shard) -> _Replicas:
+        """Return the replicas of a shard, without counting them."""
         members = self._members
         group = shard.group
         election = shard.leadership.election

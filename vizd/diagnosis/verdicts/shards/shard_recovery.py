@@ -8,7 +8,7 @@ from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.shards.quorum import Quorum
 from vizd.diagnosis.verdicts.shards.shard_evidence import Recovery, Shard
 
-__all__ = ["MAX_RECOVERY_MS", "RecoveryJudge"]
+__all__ = ["MAX_RECOVERY_MS", "RecoveryJudge", "is_catching_up"]
 
 _COUNTING_MS = 2_000
 """The fsyncs of a recovering shard are counted in periods of this length. A shorter period could be misled by a leader
@@ -21,6 +21,11 @@ _CATCHING_UP_FACTOR = 2
 """A follower is still catching up if it has more than this many times the fsyncs of its leader."""
 _EXTRA_FSYNCS = 3
 """A follower may have this many fsyncs beyond that factor, so that small counts do not decide by chance."""
+
+
+def is_catching_up(of_follower: int, of_leader: int) -> bool:
+    """Return whether a follower stores old writes, from the numbers of fsyncs or writes that both have in one time."""
+    return of_follower > _CATCHING_UP_FACTOR * of_leader + _EXTRA_FSYNCS
 
 
 class RecoveryJudge:
@@ -60,6 +65,5 @@ class RecoveryJudge:
         if not recovery.fsyncs:
             return waited_ms >= _UNUSED_MS
         leader_fsyncs = recovery.fsyncs.get(leader, 0)
-        max_fsyncs = _CATCHING_UP_FACTOR * leader_fsyncs + _EXTRA_FSYNCS
-        caught_up = [node for node, fsyncs in recovery.fsyncs.items() if fsyncs <= max_fsyncs]
+        caught_up = [node for node, fsyncs in recovery.fsyncs.items() if not is_catching_up(fsyncs, leader_fsyncs)]
         return leader_fsyncs > 0 and quorum.is_majority(caught_up)

@@ -1,0 +1,217 @@
+"""Whether nodes may be stopped: ``stop_answers`` and ``verdicts.stops``, with roll calls in simulated time."""
+
+import time
+from collections.abc import Iterable
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.durations import record_duration
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.sim.daemon import Simulation
+from tests.support.sim.stop_questions import SimulatedQuestions
+from tests.support.stories.rolling_restart import DOWN_S, harmful_restarts, play_with_restarts
+from tests.support.stories.story import Fault, Kind, Span, Story
+from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.incidents.stop_answers import StopAnswers
+from vizd.diagnosis.verdicts.stops.sample import Sampler
+from vizd.eventlog.requests import BeginSilence
+from vizd.messages.stops import OkToStop
+from vizd.sim.scenarios.probes import report_probes_and_counters
+
+
+def advice_of(answer: OkToStop) -> str:
+    return " ".join(advice["text"] for advice in answer["advice"])
+
+
+class SimulatedTests(SynchronousTestCase):
+    def start(self, scenario: str = "healthy", *, has_probes: bool = True, seconds: int = 35) -> None:
+        self.simulation = Simulation(scenario, 60, tick_ms=250, nodes=3, shards=6)
+        self.addCleanup(self.simulation.end)
+        self.parts = self.simulation.cluster.parts
+        if has_probes:
+            self.parts.schedule_repeatedly(first_ms=1_000, every_ms=1_000, act=report_probes_and_counters)
+        self.ask = SimulatedQuestions(self.simulation.run(seconds)).answer
+
+    def seconds_until_yes(self, node: int) -> float:
+        from_ms = self.simulation.now_ms
+        while self.ask(node)["answer"] != "yes":
+            self.assertLess(self.simulation.now_ms - from_ms, 120_000, self.ask(node))
+        return (self.simulation.now_ms - from_ms) / 1_000
+
+    def test_a_healthy_cluster_gets_yes_with_the_number_of_elections(self) -> None:
+        self.start()
+        asked_ms = self.simulation.now_ms
+        answer = self.ask(1)
+        leads = sum(group.leader == 1 for group in self.parts.groups)
+        self.assertEqual((answer["answer"], answer["leads"], answer["shards"]), ("yes", leads, []))
+        self.assertIn(f"{leads} shards will elect another leader", answer["reason"])
+        self.assertLessEqual(self.simulation.now_ms - asked_ms, 4_000)
+
+    def test_an_idle_cluster_gets_yes_also_without_probes_and_counters(self) -> None:
+        for has_probes in (True, False):
+            self.start(has_probes=has_probes)
+            self.parts.pause_clients(600_000)
+            for seconds in (5, 90):
+                self.simulation.run(seconds)
+                self.assertEqual(self.ask()["answer"], "yes")
+
+    def test_a_daemon_that_has_just_started_does_not_know(self) -> None:
+        self.start(seconds=3)
+        self.assertEqual(self.ask(1)["answer"], "unknown")
+
+    def test_two_of_three_can_never_be_stopped(self) -> None:
+        self.start()
+        answer = self.ask(1, 2)
+        self.assertEqual((answer["answer"], answer["can_become_yes"], answer["shards"]), ("no", False, [*range(6)]))
+
+    def test_a_node_that_froze_just_before_the_question_does_not_count(self) -> None:
+        self.start(has_probes=False)
+        self.parts.pause_clients(600_000)
+        self.simulation.run(70)
+        self.parts.membership.freeze(2, 60_000)
+        answer = self.ask(1)
+        self.assertEqual(answer["reason"], "Node 2 sends no data, and has replicas of shards 0, 1, 2, 3, 4 and 5.")
+
+    def test_without_nodes_it_is_the_worst_answer_and_a_dead_node_may_be_stopped(self) -> None:
+        self.start()
+        self.parts.membership.crash(2, 60_000)
+        self.simulation.run(15)
+        answer = self.ask()
+        self.assertEqual([each["answer"] for each in answer["nodes"]], ["no", "yes", "no"])
+        self.assertEqual((answer["answer"], advice_of(answer)), ("no", "Start node 2 first."))
+        self.assertEqual(answer["nodes"][1]["reason"], "The process of node 2 has ended.")
+
+    def test_only_the_node_with_the_fault_may_be_stopped(self) -> None:
+        for fault in ("hang_disk", "fill_disk", "freeze"):
+            self.start()
+            getattr(self.parts.membership, fault)(3, 60_000)
+            self.simulation.run(8)
+            self.assertEqual([each["answer"] for each in self.ask()["nodes"]], ["no", "no", "yes"], fault)
+
+    def test_yes_comes_10_to_30_s_after_a_restart_in_each_set_up(self) -> None:
+        for has_probes, gives_up in ((True, True), (True, False), (False, True), (False, False)):
+            self.start(has_probes=has_probes)
+            self.parts.membership.swim.gives_up = gives_up
+            self.parts.membership.crash(2, 20_000)
+            self.simulation.run(20)
+            self.assertTrue(10 <= self.seconds_until_yes(1) <= 30)
+
+    def test_a_yes_names_the_silences_of_other_nodes(self) -> None:
+        self.start()
+        for node in (1, 2):
+            self.simulation.submit(BeginSilence(id=str(node), by="Ana", duration_ms=60_000, nodes=(node,)))
+        answer = self.ask(1)
+        self.assertEqual([silence["nodes"] for silence in answer["silences"]], [[2]])
+        self.assertIn("Node 2 is silenced", advice_of(answer))
+
+    def test_a_lost_write_blocks_no_restart_and_its_advice_is_repeated(self) -> None:
+        self.start()
+        self.parts.engines[1, 0].write_counter.lose_write()
+        self.simulation.run(50)
+        self.assertEqual(self.ask(1)["answer"], "yes")
+        self.assertIn("Read back the keys that were written to shard 0 on node 1", advice_of(self.ask(1)))
+        self.assertEqual(advice_of(self.ask(2)), "")
+
+
+class ScriptedStopTests(ScriptedTests):
+    def setUp(self) -> None:
+        self.cluster = ScriptedCluster(shards=3, leaders=[1])
+        self.cluster.write(35, 1, 2, 3)
+
+    def answers(self, *during: Iterable[int]) -> StopAnswers:
+        """Ask. :param during: for each second of the question, the node of each fsync in all shards."""
+        folds = self.cluster.folds
+        sampler = Sampler(folds.cluster)
+        start = sampler.start()
+        for nodes in during:
+            first = len(self.cluster.windows)
+            self.cluster.write(1, *nodes)
+            for window in self.cluster.windows[first:]:
+                sampler.fold(window)
+        sample = sampler.end(start, heard=set(self.cluster.talking()))
+        return StopAnswers(folds.cluster, folds.insight.open_findings(), Present(folds.silences, folds.cluster), sample)
+
+    def restart_node_3(self) -> None:
+        self.cluster.close(3)
+        self.cluster.start(3)
+        self.cluster.report("Alive", [3], by=[1, 2, 3])
+
+    def test_a_shard_that_a_restarted_node_has_not_opened_is_in_the_way(self) -> None:
+        self.restart_node_3()
+        self.cluster.open_shards(3, shards=[0])
+        self.cluster.wait(15)
+        answer = self.answers().about({2})
+        self.assertEqual((answer["answer"], answer["shards"]), ("no", [1, 2]))
+        self.assertIn("Read a key of shards 1 and 2 from node 3", advice_of(answer))
+        self.assertEqual(self.answers().about({3})["answer"], "yes")
+
+    def test_a_shard_that_no_node_has_opened_is_not(self) -> None:
+        self.cluster.close(1, 2, 3)
+        self.cluster.start(1, 2, 3)
+        self.cluster.open_shards(1, 2, 3, shards=[0])
+        self.cluster.send(self.cluster.election(1, 0, 1))
+        self.cluster.write(35, 1, 2, 3, shards=[0])
+        self.assertEqual(self.answers().about({2})["answer"], "yes")
+
+    def test_a_replica_that_stores_old_writes_has_not_caught_up(self) -> None:
+        self.restart_node_3()
+        self.cluster.write(15, 1, 2, 3)
+        catching_up = [1, 2, *[3] * 20]
+        self.assertIn("Node 3 has not caught up", self.answers(catching_up, catching_up).about({2})["reason"])
+        self.assertEqual(self.answers([1, 2, 3], [1, 2, 3]).about({2})["answer"], "yes")
+
+    def test_a_replica_that_lacks_the_last_writes_has_not_caught_up(self) -> None:
+        self.cluster.write(5, 1, 2)
+        self.cluster.wait(60)
+        self.assertIn("Node 3 has not caught up", self.answers().about({2})["reason"])
+
+    def test_a_shard_that_keeps_electing_has_not_settled(self) -> None:
+        self.cluster.send(self.cluster.election(2, 1, 2))
+        self.assertEqual(self.answers().about({3})["answer"], "yes")
+        self.cluster.send(self.cluster.election(1, 1, 3))
+        self.assertEqual(self.answers().about({3})["reason"], "The elections of shard 1 have not settled.")
+        self.cluster.write(11, 1, 2, 3)
+        self.assertEqual(self.answers().about({3})["answer"], "yes")
+
+    def test_two_leaders_keep_the_nodes_of_their_shard_running(self) -> None:
+        self.cluster.send(self.cluster.election(2, 1, 1))
+        self.cluster.write(12, 1, 2, 3)
+        answer = self.answers().about({3})
+        self.assertEqual((answer["answer"], answer["shards"], answer["can_become_yes"]), ("no", [1], True))
+        self.assertIn("copy the data", advice_of(answer))
+
+    def test_a_replica_that_the_daemon_cannot_see_is_a_doubt(self) -> None:
+        self.cluster = ScriptedCluster(nodes=2, shards=3, leaders=[1])
+        self.cluster.report("Alive", [3], by=[1, 2])
+        self.cluster.write(35, 1, 2)
+        self.assertEqual([each["answer"] for each in self.answers().about_each["nodes"]], ["unknown"] * 3)
+
+    def test_one_or_two_replicas_can_never_become_yes(self) -> None:
+        for nodes in (1, 2):
+            self.cluster = ScriptedCluster(nodes=nodes, shards=3)
+            self.cluster.write(35, *self.cluster.nodes)
+            answer = self.answers().about_each
+            self.assertEqual((answer["answer"], answer["can_become_yes"]), ("no", False))
+
+    def test_100_nodes_with_1024_shards(self) -> None:
+        self.cluster = ScriptedCluster(nodes=100, shards=1_024, has_storage=False)
+        for node in self.cluster.nodes:
+            self.cluster.open_shards(node, shards=[shard for shard in range(1_024) if (node - 1 - shard) % 100 < 3])
+        self.cluster.wait(35)
+        started_s = time.process_time()
+        answer = self.answers().about_each
+        record_duration("ok-to-stop", time.process_time() - started_s)
+        self.assertEqual([each["answer"] for each in answer["nodes"]], ["yes"] * 100)
+
+
+class StoryTests(SynchronousTestCase):
+    STORY = Story(1, nodes=3, faults=(Fault(Kind.HANGING_DISK, 60, {3: 110}),), idle=(Span(150, 151),))
+
+    def test_restarts_by_the_recipe_cause_no_outage(self) -> None:
+        outcome, restarts = play_with_restarts(self.STORY)
+        self.assertEqual({restart.node for restart in restarts}, {1, 2, 3})
+        self.assertEqual(list(harmful_restarts(self.STORY, outcome, restarts)), [])
+
+    def test_restarts_that_ignore_the_answer_do(self) -> None:
+        story = Story(1, nodes=3, faults=(), idle=(Span(20 + DOWN_S, 21 + DOWN_S),))
+        self.assertTrue(list(harmful_restarts(story, *play_with_restarts(story, trusts_answer=False))))

@@ -1,0 +1,88 @@
+"""The command ``ok-to-stop``: whether nodes may be stopped now, as an exit status for a script."""
+
+import asyncio
+import sys
+import time
+from collections.abc import Sequence
+
+import click
+
+from vizd.cli.acting import parse_action_duration, print_line
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.client.errors import DaemonError
+from vizd.messages.stops import OkToStop, StopAnswer
+from vizd.util.printable import escape_unprintable
+
+__all__ = ["ok_to_stop"]
+
+_UNKNOWN = 3
+_EXIT_STATUSES = {"yes": 0, "no": 1}
+_INTERVAL_S = 1.0
+"""The least time from one question to the next. Usually the answer itself takes longer."""
+
+
+@click.command("ok-to-stop")
+@click.argument("nodes", nargs=-1, metavar="[NODE]...")
+@click.option("--wait", metavar="DURATION", help="Ask again until the answer is yes, for at most this time, as in 10m.")
+@with_common_options
+def ok_to_stop(options: CommonOptions, nodes: tuple[str, ...], wait: str | None) -> None:
+    """Say whether some nodes may be stopped together without an outage; without NODE, each node alone.
+
+    The exit status is 0 for yes, 1 for no, and 3 if it is not known.
+    """
+    try:
+        "".join(nodes).encode()
+    except UnicodeError:
+        raise click.UsageError("NODE is not valid text in the encoding of this terminal") from None
+    wait_ms = 0 if wait is None else parse_action_duration(wait, "--wait", "use one such as 90s or 10m")
+    answer = run_to_end(_ask_and_print(options, nodes, wait_ms / 1_000), error_status=_UNKNOWN)
+    sys.exit(_EXIT_STATUSES.get(answer, _UNKNOWN))
+
+
+async def _ask_and_print(options: CommonOptions, nodes: Sequence[str], wait_s: float) -> str:
+    answer = await _wait_for_yes(options, nodes, wait_s)
+    if options.is_json:
+        Output(is_json=True).print_json(answer)
+        return answer["answer"]
+    print_line(_first_line(answer))
+    for advice in answer["advice"]:
+        print_line(advice["text"])
+    for of_node in answer.get("nodes", ()):
+        print_line(f"  {of_node['label']}: {_first_line(of_node)}")
+    return answer["answer"]
+
+
+def _first_line(answer: StopAnswer) -> str:
+    return f"{answer['answer'].upper()}: {answer['reason']}"
+
+
+async def _wait_for_yes(options: CommonOptions, nodes: Sequence[str], wait_s: float) -> OkToStop:
+    """Return the first answer that is yes or final, or else the last one.
+
+    :raises DaemonError: the last question has failed, or another one would fail in the same way.
+    """
+    until_s = time.monotonic() + wait_s
+    printed = ""
+    has_had_answer = False
+    while True:
+        asked_s = time.monotonic()
+        try:
+            async with options.api() as api:
+                answer = await api.ok_to_stop(nodes)
+        except DaemonError as error:
+            # A daemon that has restarted without its log does not know a node until that has reconnected.
+            may_pass = error.retryable or (has_had_answer and error.code == "not_found")
+            if not may_pass or time.monotonic() >= until_s:
+                raise
+            reason = f"UNKNOWN: {error}"
+        else:
+            has_had_answer = True
+            if answer["answer"] == "yes" or not answer["can_become_yes"] or time.monotonic() >= until_s:
+                return answer
+            reason = " ".join([_first_line(answer), *(advice["text"] for advice in answer["advice"][:1])])
+        if reason != printed:
+            click.echo(escape_unprintable(reason), err=True)
+            printed = reason
+        await asyncio.sleep(asked_s + _INTERVAL_S - time.monotonic())

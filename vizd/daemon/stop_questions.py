@@ -1,0 +1,178 @@
+"""Answers whether nodes may be stopped, after a roll call has shown which of them still send.
+
+A frozen node counts as talking for 5 s, and a script asks just after it has stopped the previous node. So only what the
+nodes send after a question counts. All questions that arrive at about the same time share one roll call.
+"""
+
+import secrets
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from twisted.application.service import Service
+from twisted.internet.interfaces import IDelayedCall, IReactorTime
+
+from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.incidents.stop_answers import StopAnswers
+from vizd.diagnosis.verdicts.status import TALKING
+from vizd.diagnosis.verdicts.stops.sample import Sample, Sampler, SampleStart
+from vizd.eventlog.roll_calls import Heard, RollCall
+from vizd.eventlog.window import Window
+from vizd.folds import Folds
+from vizd.ingest.registry import Stream
+
+__all__ = ["StopQuestions"]
+
+_GATHERING_S = 0.25
+"""A roll call begins this long after the first question that waits for it. That limits them to four in a second."""
+_IN_FLIGHT_S = 0.25
+"""A message that arrives within this time of a roll call may have been sent before it."""
+_WATCHER_LAG_S = 2.1
+"""A watcher goes on for 2 s after its node has frozen. This is also the shortest sample."""
+_LAST_ANSWER_S = 3.3
+"""By then, each stream that lives has had a heartbeat after ``_WATCHER_LAG_S``."""
+_TIMEOUT_S = 3.7
+"""The wait for all answers. With ``_GATHERING_S``, a question takes less than 4 s."""
+
+Listener = Callable[[StopAnswers], None]
+
+
+@dataclass(slots=True)
+class _Call:
+    """A roll call of this daemon.
+
+    :ivar is_stored: the log has it, so all daemons of the log answer.
+    """
+
+    listeners: list[Listener]
+    start: SampleStart
+    timeout: IDelayedCall
+    is_stored: bool = False
+    heard: set[int] = field(default_factory=set)
+
+
+class StopQuestions(Service):
+    """Holds the roll calls of one daemon, and answers those of all daemons."""
+
+    name = "stop questions"
+
+    def __init__(
+        self,
+        folds: Folds,
+        present: Present,
+        streams: Callable[[], Mapping[int, Stream]],
+        submit: Callable[[RollCall | Heard], None],
+        doubt: Callable[[], str],
+        reactor: IReactorTime,
+    ) -> None:
+        """
+        :param streams: returns the open streams of this daemon, by their node.
+        :param submit: appends something to the log with the next window.
+        :param doubt: returns a sentence if the daemon can't tell anything now, and else an empty text.
+        """
+        self._folds = folds
+        self._present = present
+        self._streams = streams
+        self._submit = submit
+        self._doubt = doubt
+        self._reactor = reactor
+        self._sampler = Sampler(folds.cluster)
+        self._gathered: list[Listener] = []
+        self._calls: dict[str, _Call] = {}
+        self._timers: list[IDelayedCall] = []
+
+    def ask(self, listener: Listener) -> None:
+        """Call ``listener`` within 4 s. The caller limits the number of questions."""
+        doubt = self._doubt()
+        if doubt:
+            listener(self._answers(None, doubt))
+            return
+        if not self._gathered:
+            self._call_later(_GATHERING_S, self._begin_call)
+        self._gathered.append(listener)
+
+    def stopService(self) -> None:
+        """Answer the questions that wait, and cancel all timers."""
+        super().stopService()
+        for timer in self._timers:
+            if timer.active():
+                timer.cancel()
+        listeners = self._gathered + [listener for call in self._calls.values() for listener in call.listeners]
+        self._gathered = []
+        self._calls.clear()
+        for listener in listeners:
+            listener(self._answers(None, "The daemon is shutting down."))
+
+    def _call_later(self, delay_s: float, function: Callable[..., None], *arguments: object) -> IDelayedCall:
+        timer = self._reactor.callLater(delay_s, function, *arguments)
+        self._timers = [*(each for each in self._timers if each.active()), timer]
+        return timer
+
+    def process_window(self, window: Window) -> None:
+        """Count a window for the samples, and process its roll calls. Call it after the folds."""
+        if self._calls:
+            self._sampler.fold(window)
+        for item in window.roll_calls:
+            call = self._calls.get(item.id)
+            if isinstance(item, RollCall):
+                self._begin_answer(item.id)
+                if call is not None:
+                    call.is_stored = True
+            elif call is not None:
+                call.heard.update(item.nodes)
+                if self._has_heard_all(call):
+                    call.timeout.cancel()
+                    self._end_call(item.id)
+
+    # Asking.
+
+    def _begin_call(self) -> None:
+        call_id = secrets.token_hex(8)
+        timeout = self._call_later(_TIMEOUT_S, self._end_call, call_id)
+        self._calls[call_id] = _Call(self._gathered, self._sampler.start(), timeout)
+        self._gathered = []
+        self._submit(RollCall(call_id))
+
+    def _has_heard_all(self, call: _Call) -> bool:
+        statuses = self._folds.cluster.statuses.nodes
+        return all(node in call.heard for node, status in statuses.items() if status.stream == TALKING)
+
+    def _end_call(self, call_id: str) -> None:
+        call = self._calls.pop(call_id)
+        doubt = self._doubt()
+        if not (doubt or call.is_stored):
+            doubt = "The log has not stored the question in time."
+        answers = self._answers(self._sampler.end(call.start, call.heard), doubt)
+        if self._calls:
+            self._sampler.trim(next(iter(self._calls.values())).start)
+        else:
+            self._sampler = Sampler(self._folds.cluster)
+        for listener in call.listeners:
+            listener(answers)
+
+    def _answers(self, sample: Sample | None, doubt: str) -> StopAnswers:
+        folds = self._folds
+        return StopAnswers(folds.cluster, folds.insight.open_findings(), self._present, sample, doubt)
+
+    # Answering a roll call of any daemon.
+
+    def _begin_answer(self, call_id: str) -> None:
+        # A daemon that starts reads old windows, whose roll calls have long ended.
+        if not self.running:
+            return
+        counts: dict[Stream, int] = {}
+        self._call_later(_IN_FLIGHT_S, self._note_counts, counts, False)
+        self._call_later(_WATCHER_LAG_S, self._note_counts, counts, True)
+        # The first answer suffices if no node is watched or frozen.
+        self._call_later(_WATCHER_LAG_S, self._answer, call_id, counts)
+        self._call_later(_LAST_ANSWER_S, self._answer, call_id, counts)
+
+    def _note_counts(self, counts: dict[Stream, int], of_watchers: bool) -> None:
+        """Add the number of messages so far, of either the streams of watchers or the others."""
+        # A copy, because the gRPC thread changes the streams.
+        for stream in list(self._streams().values()):
+            if stream.known.publisher.is_of_watcher == of_watchers:
+                counts[stream] = stream.messages
+
+    def _answer(self, call_id: str, counts: Mapping[Stream, int]) -> None:
+        heard = [stream.known.publisher.node for stream, count in counts.items() if stream.messages > count]
+        self._submit(Heard(call_id, tuple(heard)))

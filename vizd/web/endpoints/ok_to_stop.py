@@ -1,0 +1,97 @@
+"""The endpoint that says whether nodes may be stopped now."""
+
+from typing import Any
+
+from twisted.internet.defer import Deferred
+from twisted.web.server import NOT_DONE_YET, Request
+
+from vizd.actions.errors import ActionError, Reason
+from vizd.actions.members import ClusterMember, find_member
+from vizd.diagnosis.incidents.stop_answers import StopAnswers
+from vizd.diagnosis.verdicts.status import TALKING
+from vizd.eventlog.marks import PublisherId
+from vizd.messages.stops import OkToStop
+from vizd.schema.messages import schema_of, summary_of
+from vizd.schema.openapi import Operation, Parameter
+from vizd.schema.schema import STRING, array
+from vizd.web.admission import Refused
+from vizd.web.api_endpoint import BUSY_RETRY_S, ApiEndpoint
+from vizd.web.base_endpoint import send_json
+from vizd.web.parts import DaemonParts
+from vizd.web.query import InvalidParameter
+
+__all__ = ["OkToStopEndpoint"]
+
+MAX_WAITING = 64
+"""Each question holds a connection for some seconds, and most of those must stay free for other requests."""
+MAX_NODES = 64
+"""Each name is compared with all members."""
+
+
+def _parse_nodes(text: str | None) -> list[str]:
+    if not text:
+        return []
+    names = [name.strip() for name in text.split(",")]
+    # A script's empty variable beside another name would leave a node out of the question.
+    if not all(names):
+        raise InvalidParameter("nodes: one of them is empty; give its number, name or label")
+    if len(names) > MAX_NODES:
+        raise InvalidParameter(f"nodes: these are {len(names):,}; ask about at most {MAX_NODES}")
+    return names
+
+
+_NODES = Parameter(
+    "nodes",
+    array(STRING | {"minLength": 1}) | {"maxItems": MAX_NODES},
+    "the numbers, names or labels of the nodes to stop together; missing: each member alone",
+    _parse_nodes,
+)
+
+
+class OkToStopEndpoint(ApiEndpoint[DaemonParts]):
+    """Answers when the nodes have had the time to send something. ``docs/reference/ok-to-stop.md`` has the rules."""
+
+    is_costly = False
+    log_source = "actions"
+    operation = Operation(
+        path="/api/ok-to-stop",
+        name="okToStop",
+        summary="Whether some nodes may be stopped now without an outage",
+        parameters=(_NODES,),
+        schemas={"OkToStop": schema_of(OkToStop, summary_of(OkToStop))},
+        refusals=(404, 503),
+    )
+
+    def __init__(self, parts: DaemonParts) -> None:
+        super().__init__(parts)
+        self._waiting_count = 0
+
+    def get(self, request: Request) -> int:
+        nodes = self._find_nodes(self.query(request)[_NODES])
+        if self._waiting_count >= MAX_WAITING:
+            raise Refused(503, "busy", f"{MAX_WAITING} such questions wait for their answers", BUSY_RETRY_S)
+        self._waiting_count += 1
+        # This fires when the client disconnects. Nothing may be written after that.
+        closed: Deferred[Any] = request.notifyFinish().addErrback(lambda _: None)
+
+        def send_answer(answers: StopAnswers) -> None:
+            self._waiting_count -= 1
+            if not closed.called:
+                answer = answers.about(nodes) if nodes else answers.about_each
+                request.write(send_json(request, 200, answer))
+                request.finish()
+
+        self.parts.ask_about_stops(send_answer)
+        return NOT_DONE_YET
+
+    def _find_nodes(self, names: list[str]) -> set[int]:
+        """:raises Refused: a name matches no member, or several."""
+        members = [
+            ClusterMember(PublisherId(node, status.name or "", 0), status.label, status.stream == TALKING)
+            for node, status in self.parts.statuses.nodes.items()
+        ]
+        try:
+            return {find_member(members, name).publisher.node for name in names}
+        except ActionError as error:
+            status, code = (404, "not_found") if error.reason is Reason.NOT_FOUND else (400, "parameter")
+            raise Refused(status, code, str(error)) from None
