@@ -14,6 +14,7 @@ from tests.support.stories.story import Fault, Kind, Span, Story
 from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.diagnosis.verdicts.stops.sample import Sampler
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.requests import BeginSilence
 from vizd.messages.stops import OkToStop
 from vizd.sim.scenarios.probes import report_probes_and_counters
@@ -144,6 +145,15 @@ class ScriptedStopTests(ScriptedTests):
         self.assertEqual((answer["answer"], answer["shards"]), ("no", [1, 2]))
         self.assertIn("Read a key of shards 1 and 2 from node 3", advice_of(answer))
         self.assertEqual(self.answers().about({3})["answer"], "yes")
+
+    def test_a_process_that_has_waited_for_the_number_of_a_node_is_no_replica(self) -> None:
+        twin = PublisherId(3, "other", incarnation=77)
+        self.cluster.send(marks=[PublisherMark(twin, first_seq=1, last_seq=0, refused=True)])
+        self.cluster.close(3)
+        self.cluster._names[3], self.cluster._incarnations[3] = twin.name, twin.incarnation - 1
+        self.cluster.start(3)
+        self.cluster.write(70, 1, 2, 3)
+        self.assertIn("a process of another cluster", self.answers().about({2})["reason"])
 
     def test_a_shard_that_no_node_has_opened_is_not(self) -> None:
         self.cluster.close(1, 2, 3)

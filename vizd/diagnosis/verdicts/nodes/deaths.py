@@ -207,7 +207,7 @@ class Deaths:
             self.note_activity(event.node, at_ms)
 
         death = self.by_node.get(node)
-        if death is None or node == event.node or at_ms < death.ended_ms - DATING_MS or self._is_intruder(event.node):
+        if death is None or node == event.node or at_ms < death.ended_ms - DATING_MS or self.is_intruder(event.node):
             return
         if event.kind == "Leave":
             self.end(node)
@@ -217,7 +217,7 @@ class Deaths:
             self.by_node[node] = replace(death, confirmed_ms=confirmed_ms, sightings=sightings)
             self._on_change(node)
 
-    def _is_intruder(self, node: int) -> bool:
+    def is_intruder(self, node: int) -> bool:
         """Return whether a node may belong to another cluster, whose nodes see each other alive, too."""
         death = self.by_node.get(node)
         return (death is not None and death.is_of_twin and death.is_unseen) or self._contests.is_intruder(node)

@@ -29,6 +29,10 @@ class Obstacle(_Texts, Enum):
 
     # Another replica does not work.
     ENDED = "{node} [is|are] down, and [has|have] replicas of {shards}", "Start {node} first."
+    DISPLACED = (
+        "the [number|numbers] of {node} may be in use by a process of another cluster",
+        "Check which processes publish as {node}.",
+    )
     LEAVING = (
         "{node} [is|are] leaving, and [has|have] replicas of {shards}",
         "Let {node} end, and start [it|them] again.",

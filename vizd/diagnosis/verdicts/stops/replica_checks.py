@@ -142,6 +142,8 @@ class EvidenceChecks(StatusChecks):
             return of_status
         disks = self._shards.disks
         probe = disks.probes.evidence.get(node)
+        if self._members.deaths.is_intruder(node):
+            return Obstacle.DISPLACED
         if self._members[node].is_behind:
             return Obstacle.OVERLOADED
         if self._sample is not None and node not in self._sample.heard:
