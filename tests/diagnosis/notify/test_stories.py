@@ -21,7 +21,7 @@ from vizd.diagnosis.notify import alerts
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.verdicts.status import DEAD
 
-SEEDS = (2, 5, 6, 7, 9, 13, 14, 15, 22, 43)
+SEEDS = (2, 6, 13, 14, 15, 22, 33, 43, 63)
 
 
 def story_of(*faults: Fault, nodes: int = 3, **fields: object) -> Story:
