@@ -27,6 +27,19 @@ class StoryTests(SynchronousTestCase):
         faults = Fault(Kind.STALL, 45, {2: 70}), Fault(Kind.LEAVE, 53.5, {2: 75, 4: 80})
         self.check(Story(2075, 5, faults), rings=1)
 
+    def test_an_outage_counts_from_the_loss_of_the_majority_and_not_from_a_later_death(self) -> None:
+        faults = Fault(Kind.CRASH, 45, {1: 70, 3: 70}), Fault(Kind.CRASH, 47.5, {2: 70})
+        self.check(Story(164, 3, faults, downtimes=(Span(48, 49),)), rings=1)
+
+    def test_nodes_that_freeze_while_the_daemon_is_down_get_their_times_and_were_in_no_partition(self) -> None:
+        faults = Fault(Kind.CRASH, 45, {4: 95.5}), Fault(Kind.FREEZE, 133.5, {3: 211})
+        faults += (Fault(Kind.FREEZE, 146.5, {5: 201.5, 4: 213}),)
+        self.check(Story(810204, 5, faults, downtimes=(Span(139.5, 207.5),)), rings=3)
+
+    def test_a_flush_that_fails_pages_although_its_shard_moves_afterwards(self) -> None:
+        faults = Fault(Kind.FAILED_FLUSH, 45, {2: 55}), Fault(Kind.FREEZE, 47, {1: 260, 2: 260})
+        self.check(Story(1, 3, faults, swim_gives_up=True), rings=2)
+
 
 class PauseTests(SynchronousTestCase):
     def test_nothing_is_called_over_before_the_nodes_have_reconnected(self) -> None:

@@ -21,8 +21,9 @@ from vizd.diagnosis.incidents.text.sentences import (
     problem_clause,
     sides_of,
 )
-from vizd.diagnosis.incidents.tracking.absence import EXPIRED, REMOVED, Absence
+from vizd.diagnosis.incidents.tracking.absence import EXPIRED, REMOVED, SUSPECTED, Absence
 from vizd.diagnosis.incidents.tracking.absences import current_links
+from vizd.diagnosis.incidents.tracking.downtime import SUSPECTED_MS
 from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, start_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -450,7 +451,10 @@ def _past_absences(
     is_single = len(absences) == 1 and not _has_several_clauses(title.clause)
     needs_duration = is_single and past_kind(longest) in (UNREACHABLE, SILENT) and lasted_ms >= _MIN_DURATION_MS
     limit = "at most " if any(problem.is_end_unknown for problem in cause.problems) else ""
-    suffix = f" for {limit}{duration_text(lasted_ms)}" if needs_duration else ""
+    # If the daemon has not seen the stream end, the absence dates from a report, which follows the failure.
+    is_dated_by_report = next(iter(longest.milestone_by_kind), None) == SUSPECTED
+    said_ms = lasted_ms + SUSPECTED_MS if limit and is_dated_by_report else lasted_ms
+    suffix = f" for {limit}{duration_text(said_ms)}" if needs_duration else ""
     about_shards = impact or [_new_leaders_clause(cluster, absences, title, is_past=True)]
     return Text(
         title=title.clause,

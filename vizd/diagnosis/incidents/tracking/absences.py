@@ -22,6 +22,7 @@ from vizd.diagnosis.incidents.tracking.absence import (
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.handovers import Handover, Handovers
 from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
@@ -267,10 +268,11 @@ class Absences:
         return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
 
     def _was_node_away(self, report: Report) -> bool:
-        """Return whether the talking node of a report seems frozen, or sent no data when the report was made."""
+        """Return whether the node of a report seems frozen, or sent no data when the report was made."""
         absence = self.newest.get(report.node)
-        has_returned = absence is not None and absence.has_been(SILENT) and absence.end_ms(0) >= report.since_ms
-        return has_returned or self._cluster.members.seems_frozen(report.node)
+        was_silent = absence is not None and absence.has_been(SILENT)
+        covers_report = absence is not None and absence.since_ms <= report.since_ms <= absence.end_ms(NEVER_MS)
+        return (was_silent and covers_report) or self._cluster.members.seems_frozen(report.node)
 
     def _add_link(self, report: Report) -> None:
         """Add a report to the absences of its two nodes, unless these had ended when it was made."""
@@ -285,7 +287,9 @@ class Absences:
             # does, if the node made it while it was silent.
             is_from_silence = is_late and report.since_ms >= absence.since_ms
             may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_from_silence
-            if not may_have_been_frozen:
+            # Neither does it show one that it misses a node which has sent no data either.
+            misses_absent_node = node != report.node and absence.kind != PARTITIONED and self._was_node_away(report)
+            if not (may_have_been_frozen or misses_absent_node):
                 absence.links.add((report.reporter, report.node))
 
 

@@ -20,11 +20,11 @@ from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.marks import CLOSED, SILENT
 
-__all__ = ["Backlog", "Downtime"]
+__all__ = ["SUSPECTED_MS", "Backlog", "Downtime"]
 
 _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
-_SUSPECTED_MS = 6_000
+SUSPECTED_MS = 6_000
 """Swim suspects a node within this time of its failure."""
 _COUNTED_MS = 1_000
 """An engine reports its counters for this time."""
@@ -202,7 +202,7 @@ class Downtime:
         """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
         backlog = self.backlog
         if backlog.covers(noticed_ms):
-            possible_ms = noticed_ms - _SUSPECTED_MS
+            possible_ms = noticed_ms - SUSPECTED_MS
         elif backlog.is_catching_up(noticed_ms) and self._may_have_stopped(shard, record):
             possible_ms = backlog.from_ms
         else:
@@ -264,9 +264,15 @@ class Downtime:
     # Correcting.
 
     def date_starts(self, record: Record) -> None:
-        """Move the starts of new outages into the downtime. Call it before their time is counted."""
+        """Move the starts of new absences and outages into the downtime. Call it before their time is counted."""
         if not self.backlog.to_ms:
             return
+        # The node that missed another one first may be the last to deliver its buffer.
+        for absence in record.absences:
+            missed_ms = self.backlog.missed_ms.get(absence.node, NEVER_MS)
+            if missed_ms < absence.since_ms < self.backlog.to_ms:
+                absence.since_ms = missed_ms
+                record.from_ms = min(record.from_ms, missed_ms)
         for problem in record.lasting:
             if problem.traits.is_outage and problem.shard is not None and self.backlog.is_catching_up(problem.from_ms):
                 problem.from_ms = self._stop_ms(problem.shard) or problem.from_ms

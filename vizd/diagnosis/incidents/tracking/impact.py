@@ -70,8 +70,11 @@ def _count_whole_outage(
         # The shard may have been at risk before, for too short a time for a finding.
         noticed_ms = min(problem.current_from_ms, shards[status.shard].trouble_ms or NEVER_MS)
         causes_ms = [_failed_since_ms(failures[node], noticed_ms) for node in status.replicas if node in failures]
-        # The shard has worked without the replicas that failed earlier.
-        cause_ms = max((at_ms for at_ms in causes_ms if 0 <= noticed_ms - at_ms <= _CAUSE_MS), default=noticed_ms)
+        recent_ms = sorted(at_ms for at_ms in causes_ms if 0 <= noticed_ms - at_ms <= _CAUSE_MS)
+        # The shard has worked without the replicas that failed earlier, but only while it had a majority.
+        fatal_count = (len(status.replicas) + 1) // 2
+        older_count = sum(at_ms < noticed_ms - _CAUSE_MS for at_ms in causes_ms)
+        cause_ms = max(recent_ms[: max(1, fatal_count - older_count)], default=noticed_ms)
         starts_ms.append(min(cause_ms, downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record)))
     record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=min(starts_ms)))
 
