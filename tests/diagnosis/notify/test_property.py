@@ -14,7 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.notifications import FakeReceiver, ended, opened, recovered
 from tests.support.search import SEARCH
-from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.incident import Headline, Incident, Stop
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.attempt import Attempt
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
@@ -203,7 +203,10 @@ class Night:
 
     def publish_open(self, name: str, shards: int) -> None:
         node = int(name[1:]) % 3
-        self.publish(replace(opened(name, stopped=shards), title=f"{name} stops {shards}.", nodes=(node,)))
+        first_shard = 10 * int(name[1:])
+        stop = Stop(round(1_000 * self.clock.seconds()), tuple(range(first_shard, first_shard + shards)))
+        incident = replace(opened(name, stopped=shards), headline=Headline(stops=(stop,) if shards else ()))
+        self.publish(replace(incident, title=f"{name} stops {shards}.", nodes=(node,)))
 
     def change_incidents(self) -> None:
         shards = self.random.choice([0, 0, 2, 4, 8])

@@ -231,13 +231,15 @@ class RelapseTests(RelapseCase):
         cluster.fill(FULL)
         self.assertEqual(self.new_pages(), [IS_FULL])
 
-    def test_each_disk_pages_once_when_an_incident_joins_a_calm_one(self) -> None:
+    def test_a_further_disk_that_runs_out_pages_a_minute_after_the_first(self) -> None:
         cluster = self.begin(LOW, FULL)
         cluster.calm(LONG_CALM_S)
         cluster.fill(LOW, nodes=[2])
         cluster.fill(LOW)
         self.assertEqual(cluster.one().nodes, (2, 3))
-        self.assertEqual(self.new_pages(), ["CRITICAL: The disk of node 2 is running out of space.", RUNS_OUT])
+        self.assertEqual(self.new_pages(), ["CRITICAL: The disk of node 2 is running out of space."])
+        cluster.probe(30, every_s=5)
+        self.assertEqual(self.new_pages(), [RUNS_OUT])
         cluster.fill(FULL)
         self.assertEqual(self.new_pages(), [IS_FULL])
 

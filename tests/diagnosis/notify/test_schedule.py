@@ -217,7 +217,7 @@ class StakeTests(ScheduleCase):
         notice = Notice("x")
         first = replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),))
         notice.update(first, now_s=0)
-        notice.follow(first, now_s=0, circumstances=Circumstances(now_ms=0))
+        notice.follow(first, since_s=0, circumstances=Circumstances(now_ms=0))
         notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
         self.assertEqual((notice.stake.shards, notice.lines[0]), (12, "3 shards take no writes."))
         self.assertEqual(notice.advice, ["What to do: Start node 2."])
@@ -242,7 +242,13 @@ class StakeTests(ScheduleCase):
         self.now_s += 4 * HOUR_S
         [reminder] = self.during(4, opened("x"))
         self.assertNotIn("no writes", reminder.body)
-        self.assertEqual(self.kinds(1, self.outage(12)), ["failure"])
+        self.assertEqual((self.kinds(15, self.outage(12)), self.kinds(2)), ([], ["failure"]))
+
+    def test_it_is_news_after_all_problems_were_over_even_if_the_shards_were_unseen(self) -> None:
+        self.tick(self.outage(12))
+        self.situation = Situation(count_unrecovered=len)
+        self.assertEqual(self.kinds(15, opened("x")) + self.kinds(20, self.outage(12)), [])
+        self.assertEqual(self.kinds(15, recovered("x")) + self.kinds(20, self.outage(12)), ["failure"])
 
     def test_shards_that_are_only_unseen_are_not_back(self) -> None:
         self.tick(opened("x", stopped=12))

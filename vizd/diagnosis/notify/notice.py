@@ -11,7 +11,7 @@ from itertools import count
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Acknowledgement, Incident
-from vizd.diagnosis.incidents.response.faults import OUTAGE, Fault
+from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.known import Circumstances, Known
 from vizd.diagnosis.incidents.response.known_outage import outage_size
 from vizd.diagnosis.incidents.response.silenced import PlannedWork
@@ -130,11 +130,7 @@ class Notice(msgspec.Struct):
     @property
     def stake(self) -> Stake:
         """What each receiver should know."""
-        outage = self.known.outage
-        # A message in a pause says that writes work, before they count as back. Its receiver needs the next stop.
-        if outage.halved_ms is not None and not self.shards_now:
-            return Stake(self.level, 0, frozenset(report for report in self.reports if report.fault != OUTAGE))
-        return Stake(self.level, 0 if self.level == ENDED else outage.size, self.reports)
+        return Stake(self.level, 0 if self.level == ENDED else self.known.outage.size, self.reports)
 
     @property
     def has_ended_with_loss(self) -> bool:
@@ -181,15 +177,23 @@ class Notice(msgspec.Struct):
         self.lines = [*_impact_lines(incident), _time_line(incident)]
         self.advice = advice_lines(incident)
 
-    def follow(self, incident: Incident, now_s: float, circumstances: Circumstances) -> None:
-        """Process a tick. News starts a page, which covers all that goes wrong until ``held_s`` is reset."""
+    def follow(self, incident: Incident, since_s: float, circumstances: Circumstances) -> None:
+        """Process a tick. News starts a page, which covers all that goes wrong until ``held_s`` is reset.
+
+        :param since_s: the time of the previous tick, since which the news may have waited.
+        """
         news = self.known.follow(incident, circumstances)
         self._drop_ended_reports()
         if news and self.held_s is None:
-            self.held_s = now_s
+            self.held_s = since_s
             self.pages += 1
         if self.held_s is not None:
             self._add_reports(self.known.accept(incident, circumstances, news))
+
+    def note_message(self) -> None:
+        """Note that its text is sent. If that says that writes work, the next long stop has to page."""
+        if self.known.outage.halved_ms is not None and not self.shards_now:
+            self.known.outage.forget_all()
 
     def settle_losses(self, incident: Incident, now_ms: int) -> None:
         """Process the last version. Its losses are reported now, whatever has kept them waiting."""

@@ -89,8 +89,8 @@ class Outbox:
     ) -> None:
         """
         :param key: that of the receiver, or of a group of its recipients.
-        :param notices: by the id of their incident. The schedule keeps them up to date, and the outbox changes only
-            their ``Knowledge`` of this receiver.
+        :param notices: by the id of their incident. The schedule keeps them up to date, and the outbox records
+            its messages in them.
         :param is_outage_counted: returns whether the shards that a notice does not count are known to take writes.
         :param on_change: called after a change that has to be stored.
         :param has_pager: returns whether this or another receiver keeps an alert about lost data open.
@@ -263,6 +263,7 @@ class Outbox:
         """Record a message before it is sent, because it can arrive and open its alert without an answer."""
         knowledge = due.knowledge
         knowledge.is_sending = True
+        due.notice.note_message()
         if knowledge.attempted != due.notice.stake:
             knowledge.attempted = due.notice.stake
             self._on_change()

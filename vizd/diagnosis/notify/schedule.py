@@ -295,7 +295,7 @@ class Schedule:
 
     def advance(self, now_s: float, situation: Situation) -> None:
         """Let time pass. Call it before ``take``."""
-        self.now_s = now_s
+        previous_s, self.now_s = self.now_s, now_s
         if self._first_log_ms is None:
             self._first_log_ms = situation.log_ms
         # The log shows the daemon's pause only in the first window after it.
@@ -310,7 +310,7 @@ class Schedule:
             self._note_silence(notice)
             if notice.id in self._versions:
                 self._note_basis(notice)
-                self._follow(notice, self._versions[notice.id], all_known)
+                self._follow(notice, self._versions[notice.id], all_known, previous_s)
             for outbox in self._outboxes:
                 outbox.update_muting(notice, situation)
             if notice.level == ENDED:
@@ -338,7 +338,7 @@ class Schedule:
             notice.basis = self._settings.basis
             self._note_change()
 
-    def _follow(self, notice: Notice, incident: Incident, all_known: Sequence[Known]) -> None:
+    def _follow(self, notice: Notice, incident: Incident, all_known: Sequence[Known], previous_s: float) -> None:
         """Let a notice find its news."""
         situation = self._situation
         before = _stored_details(notice)
@@ -357,7 +357,7 @@ class Schedule:
                 pause_ms=situation.pause_ms,
                 others=all_known,
             )
-            notice.follow(incident, self.now_s, circumstances)
+            notice.follow(incident, previous_s, circumstances)
         if _stored_details(notice) != before:
             self._note_change()
 

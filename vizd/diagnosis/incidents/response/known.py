@@ -28,17 +28,20 @@ from vizd.diagnosis.incidents.response.faults import (
 from vizd.diagnosis.incidents.response.known_outage import KnownOutage, outage_size
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME
+from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 
 __all__ = ["MAX_HOLD_MS", "Circumstances", "Known"]
 
-MAX_HOLD_MS = 7_500
-"""A page waits at most this long for the verdicts about further shards; 8 s with the wait for its first tick."""
+MAX_HOLD_MS = 8_000
+"""A page waits at most this long for the verdicts about further shards."""
 _BACK_MS = 60_000
 """A fault that returns within this time is the same fault."""
 _BACK_FROM_LOOP_MS = 115_000
 """The same for a node in a restart loop. The end of one that has worked for 2 minutes always pages."""
 _BACK_FROM_LOW_SPACE_MS = 600_000
 """The same for a disk that is running out. It may swing around its limit."""
+_FURTHER_LOW_SPACE_MS = 60_000
+"""Replicas fill at the same pace. So further disks that are running out wait this long after a page, and share one."""
 _SLOW_FLUSH_MS = 60_000
 """An overdue flush looks like one that has failed. After one has finished, a further one may take so much longer."""
 _STOP_MS = 2_000
@@ -115,10 +118,13 @@ class Known(msgspec.Struct):
         unknown = self._find_unknown(incident, present, circumstances)
         # The message that first names a fault must not be good news.
         is_calm = circumstances.may_be_better and all(fault.kind == MINOR for fault in unknown)
-        self.outage.follow_recovery(incident, now_ms, circumstances.count_unrecovered, is_calm=is_calm)
+        self._forget_working_shards(incident, circumstances)
+        self.outage.follow_size(incident, now_ms, is_calm=is_calm)
 
         news = {SEVERITY} if self.is_less_severe_than(incident.severity) else set()
         news |= {fault for fault in unknown & present.critical if not circumstances.is_known_elsewhere(fault)}
+        if now_ms - self.page_ms < _FURTHER_LOW_SPACE_MS and any(fault.kind == LOW_SPACE for fault in self.faults):
+            news = {fault for fault in news if fault.kind != LOW_SPACE}
         if outage_size(incident) and not circumstances.silenced.covers(OUTAGE):
             news |= self._news_of_shards(incident, present, circumstances, has_new_cause=bool(unknown))
         return news
@@ -252,6 +258,14 @@ class Known(msgspec.Struct):
         return False
 
     # Shards.
+
+    def _forget_working_shards(self, incident: Incident, circumstances: Circumstances) -> None:
+        _, resumed_ms = circumstances.pause_ms
+        # If all problems are over, a later stop is a new one even for a shard that was never seen to work.
+        is_over = incident.headline.ended_ms is not None and circumstances.now_ms - resumed_ms >= RECONNECT_MS
+        self.outage.forget_working(
+            incident, circumstances.now_ms, lambda shard: not is_over and circumstances.count_unrecovered((shard,)) > 0
+        )
 
     def _news_of_shards(
         self, incident: Incident, present: PresentFaults, circumstances: Circumstances, *, has_new_cause: bool

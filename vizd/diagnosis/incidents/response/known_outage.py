@@ -56,18 +56,15 @@ class KnownOutage(msgspec.Struct):
     halved_ms: int | None = None
     recoveries: int = 0
 
-    def follow_recovery(
-        self, incident: Incident, now_ms: int, count_unrecovered: Callable[[Collection[int]], int], *, is_calm: bool
-    ) -> None:
-        """Forget the shards whose writes are back, and lower the size if it has halved for long enough.
+    def forget_working(self, incident: Incident, now_ms: int, may_fail: Callable[[int], bool]) -> None:
+        """Remove the shards whose writes have been back for long enough.
 
-        :param count_unrecovered: returns how many of some shards are not known to take writes.
-        :param is_calm: nothing else speaks against good news.
+        :param may_fail: returns whether a shard may take no writes, although the incident does not list it.
         """
         headline = incident.headline
         stopping = {shard for stop in headline.stops for shard in stop.shards}.union(headline.recurring_shards)
         for shard, back_ms in list(self.shards.items()):
-            if shard in stopping or count_unrecovered((shard,)):
+            if shard in stopping or may_fail(shard):
                 self.shards[shard] = None
             elif back_ms is None:
                 self.shards[shard] = now_ms
@@ -75,6 +72,17 @@ class KnownOutage(msgspec.Struct):
                 del self.shards[shard]
                 self.has_spread &= bool(self.shards)
 
+    def forget_all(self) -> None:
+        """Let any shard that stays stopped be news again."""
+        self.shards = {}
+        self.has_spread = False
+
+    def follow_size(self, incident: Incident, now_ms: int, *, is_calm: bool) -> None:
+        """Lower the size if it has halved for long enough.
+
+        :param is_calm: nothing else speaks against good news.
+        """
+        headline = incident.headline
         size = outage_size(incident)
         if not (size and incident.impact.stopped_now):
             self.certain_ms = None
@@ -91,8 +99,7 @@ class KnownOutage(msgspec.Struct):
             self.size = size
             self.halved_ms = None
             if not size:
-                self.shards = {}
-                self.has_spread = False
+                self.forget_all()
                 self.recoveries += 1
 
     def find_further(self, incident: Incident, others: Sequence[KnownOutage], page_ms: int | None) -> dict[int, int]:
