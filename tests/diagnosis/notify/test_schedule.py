@@ -685,6 +685,11 @@ class LostDataTests(ScheduleCase):
         self.restart(self.overdue("third"))
         self.assertEqual(self.kinds(3), ["failure"])
 
+    def test_it_does_not_ring_after_another_page_has_named_it(self) -> None:
+        self.disprove_a_loss()
+        overdue = self.overdue("second")
+        self.assertEqual(self.kinds(90, replace(overdue, impact=replace(overdue.impact, stopped_now=1))), ["failure"])
+
     def test_it_rings_at_once_if_its_node_ends_first(self) -> None:
         self.disprove_a_loss()
         self.assertEqual(self.during(10, self.overdue("second")), [])

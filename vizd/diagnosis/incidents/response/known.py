@@ -115,7 +115,7 @@ class Known(msgspec.Struct):
         self._forget_ended(incident, present, circumstances)
         self._take_late_evidence(incident, present, circumstances.silenced)
         self._forget_disproved(incident, present)
-        unknown = self._find_unknown(incident, present, circumstances)
+        unknown = self._find_unknown(incident, present, circumstances) - self._excuse_flushes(incident, present, now_ms)
         # The message that first names a fault must not be good news.
         is_calm = circumstances.may_be_better and all(fault.kind == MINOR for fault in unknown)
         self._forget_working_shards(incident, circumstances)
@@ -232,21 +232,24 @@ class Known(msgspec.Struct):
 
     def _find_unknown(self, incident: Incident, present: PresentFaults, circumstances: Circumstances) -> set[Fault]:
         """Return the present faults that are neither known nor silenced. Only a critical incident has any."""
-        now_ms = circumstances.now_ms
-        flushes = incident.headline.overdue_flushes if self.are_flushes_slow else ()
-        self.overdue_ms = {key: self.overdue_ms.get(key, now_ms) for key in flushes}
-        have_flushes_time = bool(flushes) and now_ms - min(self.overdue_ms.values()) < _SLOW_FLUSH_MS
         if incident.severity != CRITICAL:
             return set()
 
         unknown = set()
         for fault in present.starts_ms:
-            is_slow_flush = have_flushes_time and (fault == ANY_LOSS or fault.kind.endswith(_FLUSH_RULES))
             # An engine can't write if its node or its disk has failed.
             is_effect = fault.kind == ENGINE and self._has_harm(fault.node)
-            if not (self.has(fault) or is_slow_flush or is_effect or circumstances.silenced.covers(fault)):
+            if not (self.has(fault) or is_effect or circumstances.silenced.covers(fault)):
                 unknown.add(fault)
         return unknown
+
+    def _excuse_flushes(self, incident: Incident, present: PresentFaults, now_ms: int) -> set[Fault]:
+        """Note since when further flushes are overdue. Return their faults while all of them have time left."""
+        flushes = incident.headline.overdue_flushes if self.are_flushes_slow else ()
+        self.overdue_ms = {key: self.overdue_ms.get(key, now_ms) for key in flushes}
+        if not flushes or now_ms - min(self.overdue_ms.values()) >= _SLOW_FLUSH_MS:
+            return set()
+        return {fault for fault in present.starts_ms if fault == ANY_LOSS or fault.kind.endswith(_FLUSH_RULES)}
 
     def _has_repair(self, present: PresentFaults) -> bool:
         """Return whether a node works again since the last page."""
