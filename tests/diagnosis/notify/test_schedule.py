@@ -229,8 +229,7 @@ class StakeTests(ScheduleCase):
             at_risk = replace(opened("x"), impact=Impact(at_risk_now=2), headline=Headline(away_nodes=(2, 3)))
             self.assertEqual(self.kinds(30, at_risk), ["failure"])
             stopped = replace(opened("x", stopped=2), headline=Headline(away_nodes=still_away))
-            self.assertEqual(self.kinds(15, stopped), [])
-            self.assertEqual(self.kinds(5), expected)
+            self.assertEqual(self.kinds(10, stopped), expected)
 
     def test_a_stop_after_a_short_recovery_is_no_news(self) -> None:
         self.tick(self.outage(12))

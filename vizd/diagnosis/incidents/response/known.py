@@ -288,8 +288,9 @@ class Known(msgspec.Struct):
             return set() if is_known_elsewhere else {OUTAGE}
 
         is_mending = self._has_repair(present) and not has_new_cause
+        # A shard that stops although all nodes work again has a fault of its own.
         is_repaired = all(fault.is_loss for fault in present.starts_ms)
-        if outage.has_late_stop(now_ms, self.page_ms, is_mending=is_mending, is_repaired=is_repaired):
+        if outage.has_late_stop(now_ms, self.page_ms, is_mending=is_mending and not is_repaired):
             return {OUTAGE}
         may_spread = has_new_cause or not outage.has_spread
         has_long_stop = outage.has_long_stop(further.values(), now_ms)

@@ -19,7 +19,7 @@ found the cause of a real stop. Its start is known only within some seconds, and
 _LATE_STOP_MS = 20_000
 """Shards that were at risk are worse off if they stop this long after their page. Earlier, they are better known."""
 _SURE_STOP_MS = 5_000
-"""Such a stop counts after this time."""
+"""Such a stop counts after this time. The elections with which shards recover stop them for a moment."""
 _RECOVERY_MS = 10_000
 """For how long writes must work before they count as back. For a whole outage, it doubles with each recovery."""
 _LONG_RECOVERY_MS = 45_000
@@ -135,17 +135,15 @@ class KnownOutage(msgspec.Struct):
         """Return whether one of the stops that began at these times is no passing effect."""
         return any(now_ms - from_ms >= _LONG_STOP_MS for from_ms in starts_ms)
 
-    def has_late_stop(self, now_ms: int, page_ms: int, *, is_mending: bool, is_repaired: bool) -> bool:
+    def has_late_stop(self, now_ms: int, page_ms: int, *, is_mending: bool) -> bool:
         """Return whether shards that a page has called at risk have stopped much later.
 
-        :param is_mending: a node works again since that page, and nothing further has failed.
-        :param is_repaired: all nodes work again.
+        :param is_mending: nodes are returning one by one since that page, and nothing further has failed.
         """
-        wait_ms = _LONG_STOP_MS if is_mending and is_repaired else _SURE_STOP_MS
-        if not self.is_only_risk or self.certain_ms is None or now_ms - self.certain_ms < wait_ms:
+        if not self.is_only_risk or self.certain_ms is None or now_ms - self.certain_ms < _SURE_STOP_MS:
             return False
         # A node that returns can confirm the deaths of the others. That is more certainty, and no more harm.
-        self.is_only_risk = self.certain_ms - page_ms >= _LATE_STOP_MS and (is_repaired or not is_mending)
+        self.is_only_risk = self.certain_ms - page_ms >= _LATE_STOP_MS and not is_mending
         return self.is_only_risk
 
     def accept(self, incident: Incident) -> None:
