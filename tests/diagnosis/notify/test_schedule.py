@@ -405,7 +405,15 @@ class FurtherShardTests(ScheduleCase):
         self.assertEqual(self.kinds(20, further), ["failure"])
 
     def test_those_that_had_stopped_before_the_page_do_not_ring(self) -> None:
-        self.assertEqual(self.kinds(60, self.outage(100, from_s=self.first_s)), [])
+        self.assertEqual(self.kinds(60, self.outage(12, from_s=self.first_s)), [])
+
+    def test_far_more_of_these_ring_only_if_no_page_has_named_a_cause(self) -> None:
+        for nodes, expected in ((), ["failure"]), ((1,), []):
+            self.start()
+            first, late = (self.outage(shards, from_s=self.first_s) for shards in (2, 100))
+            first, late = (replace(each, headline=replace(each.headline, down_nodes=nodes)) for each in (first, late))
+            self.during(10, first)
+            self.assertEqual(self.kinds(60, late), expected)
 
     def test_they_leave_the_quota_for_new_faults(self) -> None:
         for doublings in range(1, 13):

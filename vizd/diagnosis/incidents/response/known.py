@@ -82,6 +82,7 @@ class Known(msgspec.Struct):
     :ivar faults: those of nodes, and the losses.
     :ivar ends_ms: those of them that are over, each with the time of its end.
     :ivar page_ms: the time of the last ``accept``.
+    :ivar news_ms: the same, for one with news. Its page can have waited since then.
     :ivar are_flushes_slow: a known loss was disproved.
     :ivar overdue_ms: since then, when each further flush became overdue, by the key of its problem.
     :ivar lacks_nodes: the pages so far have come from a record or a version that an older daemon has stored without the
@@ -93,6 +94,7 @@ class Known(msgspec.Struct):
     ends_ms: tuple[tuple[Fault, int], ...] = ()
     outage: KnownOutage = msgspec.field(default_factory=KnownOutage)
     page_ms: int = 0
+    news_ms: int = 0
     are_flushes_slow: bool = False
     overdue_ms: dict[str, int] = {}
     lacks_nodes: bool = False
@@ -164,6 +166,8 @@ class Known(msgspec.Struct):
             reported.add(OUTAGE)
         outage.accept(incident)
         self.page_ms = circumstances.now_ms
+        if news:
+            self.news_ms = circumstances.now_ms
         self.lacks_nodes = incident.headline.problems is None
         return reported
 
@@ -175,6 +179,7 @@ class Known(msgspec.Struct):
         self.ends_ms = tuple(dict([*other.ends_ms, *self.ends_ms]).items())
         self.outage.include(other.outage, shared_shards)
         self.page_ms = max(self.page_ms, other.page_ms)
+        self.news_ms = max(self.news_ms, other.news_ms)
         self.are_flushes_slow |= other.are_flushes_slow
         self.overdue_ms = other.overdue_ms | self.overdue_ms
         self.lacks_nodes |= other.lacks_nodes
@@ -282,7 +287,11 @@ class Known(msgspec.Struct):
         # The page about an engine says that its writes have stopped, before the verdict of its shard does.
         is_outage_known = outage.size > 0 or any(fault.kind == ENGINE for fault in self.faults)
         others = [other.outage for other in circumstances.others]
-        further = outage.find_further(incident, others, self.page_ms if is_outage_known else None)
+        # If no page has named a cause, far more shards can show one, and bring other advice.
+        may_show_cause = outage_size(incident) >= 2 * outage.size and not any(each.is_of_node for each in self.faults)
+        further = outage.find_further(
+            incident, others, self.page_ms if is_outage_known and not may_show_cause else None
+        )
         if not outage.size:
             is_known_elsewhere = bool(incident.headline.stops) and not further
             return set() if is_known_elsewhere else {OUTAGE}
@@ -295,6 +304,6 @@ class Known(msgspec.Struct):
         may_spread = has_new_cause or not outage.has_spread
         has_long_stop = outage.has_long_stop(further.values(), now_ms)
         # After a repair, further shards stop for their elections.
-        if outage.has_doubled(incident, now_ms - self.page_ms) and (has_long_stop or not is_mending):
+        if outage.has_doubled(incident, now_ms - self.news_ms) and (has_long_stop or not is_mending):
             return {OUTAGE if may_spread else GROWTH}
         return {OUTAGE} if has_long_stop and may_spread else set()

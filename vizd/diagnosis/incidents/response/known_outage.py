@@ -106,8 +106,8 @@ class KnownOutage(msgspec.Struct):
         """Return the shards that no page has covered, with the starts of their stops. Take late evidence as known.
 
         :param others: those of all open incidents.
-        :param page_ms: when the last page went out; ``None`` if people know of no outage. Shards that had stopped by
-            then are late evidence of what it has said.
+        :param page_ms: when the last page went out; shards that had stopped by then are late evidence of what it has
+            said. ``None``: no shard is.
         """
         starts_ms = {shard: stop.from_ms for stop in incident.headline.stops for shard in stop.shards}
         unknown = [shard for shard in starts_ms if shard not in self.shards]
@@ -126,10 +126,10 @@ class KnownOutage(msgspec.Struct):
         """Return whether a real number of shards is at most half of the known one."""
         return self.size > 0 and 2 * size <= self.size
 
-    def has_doubled(self, incident: Incident, since_page_ms: int) -> bool:
-        """Return whether it has twice the known size, and enough time has passed since the last page."""
+    def has_doubled(self, incident: Incident, since_news_ms: int) -> bool:
+        """Return whether it has twice the known size, and enough time has passed since the last news."""
         wait_ms = _RECURRING_GROWTH_MS if incident.headline.is_recurring else _GROWTH_MS
-        return outage_size(incident) >= 2 * self.size and since_page_ms >= wait_ms
+        return outage_size(incident) >= 2 * self.size and since_news_ms >= wait_ms
 
     def has_long_stop(self, starts_ms: Collection[int], now_ms: int) -> bool:
         """Return whether one of the stops that began at these times is no passing effect."""
