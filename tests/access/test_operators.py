@@ -87,3 +87,18 @@ class OperatorFileTests(SynchronousTestCase):
         file.reload()
         clock.advance(CHECK_EVERY_S)
         self.assertEqual(ended, [BO])
+
+
+class JoinedLineTests(SynchronousTestCase):
+    def read(self, name: str) -> OperatorFile:
+        path = Path(self.mktemp())
+        path.write_text(f"{ANA} {name}")
+        return OperatorFile(path)
+
+    def test_the_shortest_token_in_a_name_is_refused(self) -> None:
+        for token in ("q7Zk2_VxR9mLc4Tw-hB1yN", "3f9a0c47be12d58e60aa71", "xkqzvbwtrplmnfghdjcsoa"):
+            self.assertIn("second token", str(self.assertRaises(ValueError, self.read, f"Ana{token} Bo")))
+
+    def test_long_names_of_scripts_are_valid(self) -> None:
+        for name in ("GitHub-Actions-Deploy-2", "GitHubActionsDeployBot2", "svc-cicd-prd-kv-mgmt-01"):
+            self.assertEqual(self.read(name).name_of(f"Bearer {ANA}"), name)

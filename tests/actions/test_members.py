@@ -67,3 +67,10 @@ class MarkTests(SynchronousTestCase):
         self.assertEqual([stored.connected for _, stored in folds.publishers], [True])
         self.assertIn(2, owners)
         self.assertIn(2, claims)
+
+
+class NumberTests(SynchronousTestCase):
+    def test_an_int_is_only_a_number(self) -> None:
+        members = [ClusterMember(PublisherId(node, str(node + 1), 1), f"node {node + 1}", True) for node in range(3)]
+        self.assertEqual([find_member(members, node) for node in range(3)], members)
+        self.assertRaises(ActionError, find_member, members, 3)

@@ -296,7 +296,7 @@ class ConfigTests(SynchronousTestCase):
     def test_a_pipe_is_refused_by_name_for_a_file_that_is_read_again(self) -> None:
         pipe = self.mktemp()
         os.mkfifo(pipe)
-        for name in "token-file", "publish-token-file", "operator-token-file", "notify-file", "tls-cert":
+        for name in "token-file", "publish-token-file", "operator-token-file", "tls-cert":
             error = self.assertRaises(ConfigError, Config.read, {name: pipe}, {})
             self.assertRegex(str(error), f"^--{name}: .* it is a pipe")
 

@@ -142,7 +142,10 @@ class UnitTests(CheckCase):
     def test_the_shipped_unit_is_valid(self) -> None:
         self.assertEqual(self.check_unit(), VALID)
 
-    def test_the_settings_for_other_machines_are_valid_only_with_the_drop_in(self) -> None:
-        settings = block_with("securing.md", "VIZD_INTERFACE").replace("\\n", "\n")
+    def test_the_settings_for_other_machines_are_valid_only_with_their_files_or_the_drop_in(self) -> None:
+        with_files = block_with("securing.md", "VIZD_INTERFACE")
+        (self.folder / "operator-tokens").write_text(f"{token_named('ana')} Ana")
+        self.assertEqual(self.check_unit(settings=with_files), VALID)
+        settings = "\n".join(line for line in with_files.splitlines() if "/etc/" not in line)
         self.assertEqual(self.check_unit(DEPLOY / "access.conf", settings=settings), VALID)
         self.assertIn("anyone could read", self.check_unit(settings=settings))

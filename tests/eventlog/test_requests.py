@@ -3,9 +3,9 @@
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.actions import acknowledge, begin, end
+from tests.support.actions import begin, end
 from vizd.eventlog.block import Block, FacetTable
-from vizd.eventlog.disguised_marks import marks_of_requests, requests_of
+from vizd.eventlog.disguised_marks import requests_of
 from vizd.eventlog.disk.rows import decode_block, decode_header, encode_row
 from vizd.eventlog.marks import PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry, pack_draft
@@ -73,13 +73,7 @@ class FormatTests(SynchronousTestCase):
 
 
 class EarlierReleaseTests(SynchronousTestCase):
-    def test_it_sees_no_silence_that_it_could_not_end_in_time_and_each_end(self) -> None:
-        owned = begin(60_000, 1)
-        requests = [owned, begin(60_000, by=None, from_ms=10**13), acknowledge("x.1"), begin(5_000, 2, by=None)]
-        seen = [mark.silence for mark in marks_of_requests([*requests, end(owned)])]
-        self.assertEqual(seen, [SilenceRequest(5_000, (2,)), SilenceRequest(0)])
-
-    def test_the_marks_for_it_are_not_applied_a_second_time(self) -> None:
+    def test_the_marks_with_which_3_0_0_has_repeated_requests_are_not_applied_a_second_time(self) -> None:
         requests = (end(begin(60_000)),)
-        window = Window(1, 0, "here", draft(*marks_of_requests(requests), requests=requests), 0)
+        window = Window(1, 0, "here", draft(SilenceRequest(0).to_mark(), requests=requests), 0)
         self.assertEqual(requests_of(window), requests)

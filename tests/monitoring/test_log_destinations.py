@@ -1,7 +1,10 @@
 """Tests of ``vizd.monitoring.log_destinations``."""
 
 import os
+import subprocess
+import sys
 import syslog
+import tempfile
 from contextlib import chdir
 from pathlib import Path
 
@@ -130,3 +133,18 @@ class SyslogTests(SynchronousTestCase):
             messages,
             [(syslog.LOG_ERR, "a tick failed"), (syslog.LOG_ERR, "    Traceback"), (syslog.LOG_INFO, "hello")],
         )
+
+
+class JournalTests(SynchronousTestCase):
+    def test_each_line_has_its_priority_only_if_the_output_is_the_journal(self) -> None:
+        code = (
+            "from vizd.monitoring.log_destinations import *;"
+            "select_output({'nodaemon': True})([Entry('warn', 'a\\nb\\n'), Entry('info', 'c\\n')])"
+        )
+        for offset, expected in ((0, "<4>a\n<4>b\n<6>c\n"), (1, "a\nb\nc\n")):
+            with tempfile.TemporaryFile("w+") as output:
+                status = os.fstat(output.fileno())
+                variables = os.environ | {"JOURNAL_STREAM": f"{status.st_dev}:{status.st_ino + offset}"}
+                subprocess.run([sys.executable, "-c", code], env=variables, stdout=output, timeout=60, check=True)
+                output.seek(0)
+                self.assertEqual(output.read(), expected)

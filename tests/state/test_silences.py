@@ -1,5 +1,6 @@
 """Tests of ``vizd.state.silences``, as one of all folds."""
 
+from msgspec.structs import replace
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.actions import begin, end
@@ -39,7 +40,7 @@ class SilencesTests(SilencesCase):
     def test_a_silence_holds_from_its_window_for_its_duration(self) -> None:
         request = begin(MINUTE_MS, 2, 3, reason="new disks")
         from_ms = self.store(1_000, request)
-        silence = Silence((2, 3), from_ms, from_ms + MINUTE_MS, "new disks", request.id, "Ana")
+        silence = Silence((2, 3), from_ms, from_ms + MINUTE_MS, "new disks", request.id, "Ana", made_ms=from_ms)
         self.assertEqual(self.silences.current, (silence,))
         instants = (from_ms - 1, from_ms, silence.until_ms - 1, silence.until_ms)
         self.assertEqual([self.silences.holding_at(at_ms) for at_ms in instants], [(), (silence,), (silence,), ()])
@@ -114,7 +115,8 @@ class EarlierReleasesTests(SilencesCase):
         rows = [["silence", [2], 1_050, 1_050 + MINUTE_MS, "new disks"]]
         keyframes.all[-1].parts["silences"] = list(KeyframeCodec(1, list).encode_contents(rows))
         [silence] = keyframes.restored()[0].silences.current
-        self.assertEqual(self.silences.current, (silence,))
+        # The keyframe does not say when the request was stored.
+        self.assertEqual(self.silences.current, (replace(silence, made_ms=1_050),))
         self.assertEqual((silence.by, len(silence.id)), (None, 8))
 
     def test_a_duration_of_0_ends_all_silences(self) -> None:

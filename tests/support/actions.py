@@ -63,7 +63,7 @@ class ActingDaemon:
             self.inbox, builder, 50, self.clock, self.now_ms, sleeps=True, can_append=lambda: self.can_append
         )
         self.coalescer.startService()
-        self.store = RequestStore(self.coalescer, lambda: self.obstacle, self.clock)
+        self.store = RequestStore(self.coalescer, lambda: self.obstacle, self.clock, self.now_ms)
         self.log.listen(self.store.process_window)
         self.list_members = ClusterQueries(self.folds, Registry(), lambda: None, self.now_ms).stored_members
         self.silences = SilenceActions(self.store, self.folds.silences, self.list_members, self.now_ms)

@@ -60,6 +60,11 @@ class DeepInputTests(SynchronousTestCase):
                     pass
         self.assertFalse(daemon.has_said("Traceback"))
 
+    def test_a_length_of_thousands_of_digits_is_a_bad_request(self) -> None:
+        daemon = Daemon()
+        self.addCleanup(daemon.kill)
+        self.assertEqual(daemon.get("/health", **{"Content-Length": "9" * 5_000})[0], 400)
+
     def test_a_daemon_starts_with_such_files_in_its_data_directory(self) -> None:
         directory = Path(self.mktemp()).absolute()
         (directory / "incidents").mkdir(parents=True)

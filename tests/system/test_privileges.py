@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 from unittest import SkipTest
 
+from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
@@ -23,6 +24,8 @@ from tests.support.paths import ROOT
 from tests.support.processes.daemon import RUN_TWISTD, TIMEOUT_S, Daemon, environment
 from tests.support.tokens import token_named
 from tests.support.web.webhook import Webhook
+from vizd.access.tokens import REVOKE_AFTER_S, TokenFile
+from vizd.config.followed_receivers import ReceiversFile
 from vizd.config.options import Config
 from vizd.daemon.installation import has_run_before
 from vizd.diagnosis.archive.directory import Directory
@@ -147,6 +150,32 @@ class PrivilegesTests(SynchronousTestCase):
                 self.assertTrue(has_run_before(config_with(directory)))
                 self.assertRaises(PermissionError, check_target, hidden / "tokens", may_replace=False)
                 self.assertRaises(PermissionError, lambda: Replacement(hidden / "log.sqlite3").is_complete)
+
+    def test_a_replaced_token_file_that_the_user_may_not_read_revokes_its_tokens_but_a_chmod_does_not(self) -> None:
+        path, clock = self.place / "tokens", Clock()
+        path.write_text(TOKEN)
+        of_viewers, of_nodes = TokenFile(path, clock.seconds), TokenFile(path, clock.seconds, outlasts_deletion=True)
+
+        def accepted() -> list[bool]:
+            with as_nobody():
+                for file in (of_viewers, of_nodes) * 2:
+                    file.reload()
+                    clock.advance(REVOKE_AFTER_S)
+            return [file.accepts_header(f"Bearer {TOKEN}") for file in (of_viewers, of_nodes)]
+
+        path.chmod(0o600)
+        self.assertEqual(accepted(), [True, True])
+        (self.place / "secrets" / "tokens").chmod(0o600)
+        (self.place / "secrets" / "tokens").rename(path)
+        self.assertEqual(accepted(), [False, True])
+        self.assertIn(f"the mode 0600 and the owner 0:0, so let user {NOBODY} read it", of_viewers.problem())
+
+    def test_a_file_of_receivers_that_uid_hides_from_the_start_is_no_problem(self) -> None:
+        file = ReceiversFile(self.place / "secrets" / "receivers", "", 0)
+        with as_nobody():
+            for _ in range(3):
+                file.reload()
+        self.assertEqual((file.problem(), len(file.receivers)), (None, 1))
 
     def test_a_new_volume_is_a_new_installation(self) -> None:
         (self.place / "data" / "lost+found").mkdir(mode=0o700)

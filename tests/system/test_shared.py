@@ -592,8 +592,12 @@ class ArchiveTests(SharedCase):
 class EvictionTests(SharedCase):
     """Redis has a policy that deletes any key."""
 
+    def test_it_evicts_nothing_without_a_limit(self) -> None:
+        self.redis("--maxmemory-policy", "allkeys-lru", "--maxmemory", "0")
+        self.assertEqual(self.daemon().get("/health")[1]["status"], "ok")
+
     def test_only_a_new_installation_is_refused(self) -> None:
-        server = self.redis("--maxmemory-policy", "allkeys-lru")
+        server = self.redis("--maxmemory-policy", "allkeys-lru", "--maxmemory", "1gb")
         directory = Path(self.mktemp()).absolute()
         (directory / "lost+found").mkdir(parents=True)
         options = (f"--default-data-dir={directory}", "--keep-incidents-days=0", "--cluster-name=prod")
@@ -617,7 +621,7 @@ class EvictionTests(SharedCase):
         self.assertEqual(after_eviction.get("/ready")[0], 200)
 
     def test_a_server_that_hides_its_policy_is_accepted(self) -> None:
-        self.redis("--maxmemory-policy", "allkeys-lru").ask("ACL", "SETUSER", "default", "-info")
+        self.redis("--maxmemory-policy", "allkeys-lru", "--maxmemory", "1gb").ask("ACL", "SETUSER", "default", "-info")
         self.assertEqual(self.daemon().get("/health")[1]["status"], "ok")
 
 

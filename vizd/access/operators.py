@@ -5,7 +5,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from vizd.access.tokens import TokenFile, TokenLine, header_digest
+from vizd.access.tokens import MIN_TOKEN_CHARS, TokenFile, TokenLine, header_digest
 from vizd.util.printable import find_control
 
 __all__ = ["OperatorFile"]
@@ -13,8 +13,16 @@ __all__ = ["OperatorFile"]
 MAX_NAME_CHARACTERS = 64
 """A name is a part of one line on the page, in a chat and in ``vizctl status``."""
 
-_HEX_TOKEN = re.compile(r"[0-9a-f]{32}", re.IGNORECASE)
-_LONG_WORD = re.compile(r"[A-Za-z0-9_-]{32,}")
+_HEX_TOKEN = re.compile(rf"[0-9a-f]{{{MIN_TOKEN_CHARS}}}", re.IGNORECASE)
+_LONG_WORD = re.compile(rf"[A-Za-z0-9_-]{{{MIN_TOKEN_CHARS},}}")
+_JOINT = re.compile("(?=[a-z][A-Z0-9]|[0-9][A-Za-z]|[A-Z][0-9]|[A-Z][A-Z][a-z])")
+"""Matches where a new word or number begins without a separator."""
+_RANDOM_JOINTS = 7
+"""The shortest token has about 11 of these, and a name such as ``GitHubActionsDeployBot2`` 5."""
+_SYLLABLE = re.compile("[aeiouy]+", re.IGNORECASE)
+_MAX_LETTERS_IN_SYLLABLE = 5
+"""On average. Names have about three, and random letters five or more."""
+_LONG_TOKEN_CHARS = 32
 _CHARACTER_CLASSES = (str.islower, str.isupper, str.isdigit)
 _REPLACEMENT = "\ufffd"
 """Stands for bytes that are not valid in the encoding of the file."""
@@ -85,9 +93,23 @@ class OperatorFile(TokenFile):
 
 
 def _contains_token(name: str) -> bool:
-    """Return whether a name has a token in hex or Base64, as after an append to a file without a last line end."""
-    return _HEX_TOKEN.search(name) is not None or any(map(_mixes_character_classes, _LONG_WORD.findall(name)))
+    """Return whether a name has a token, as after an append to a file without a last line end."""
+    # The appended token ends the word that it has joined.
+    endings = (word[-MIN_TOKEN_CHARS:] for word in _LONG_WORD.findall(name))
+    return _HEX_TOKEN.search(name) is not None or any(map(_looks_random, endings)) or _has_long_token(name)
 
 
-def _mixes_character_classes(word: str) -> bool:
-    return all(any(map(is_of_class, word)) for is_of_class in _CHARACTER_CLASSES)
+def _looks_random(text: str) -> bool:
+    if len(set(text)) == 1:
+        return False
+    letter_count = sum(map(str.isalpha, text))
+    is_pronounceable = letter_count <= _MAX_LETTERS_IN_SYLLABLE * len(_SYLLABLE.findall(text))
+    # Names such as ``svc-cicd-prd-mgmt`` have few vowels, too.
+    has_parts = text.count("-") + text.count("_") > 1
+    return len(_JOINT.findall(text)) >= _RANDOM_JOINTS or not (is_pronounceable or has_parts)
+
+
+def _has_long_token(name: str) -> bool:
+    """Return whether a word is too long for a name that mixes both cases and digits, however it ends."""
+    words = (word for word in _LONG_WORD.findall(name) if len(word) >= _LONG_TOKEN_CHARS)
+    return any(all(any(map(is_of_class, word)) for is_of_class in _CHARACTER_CLASSES) for word in words)

@@ -7,6 +7,7 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from twisted.application.internet import TimerService
 from twisted.internet.interfaces import IReactorTime
@@ -14,12 +15,26 @@ from twisted.logger import Logger
 
 from vizd.util.hang_detector import CHECK_INTERVAL_S, HangDetector
 
-__all__ = ["HANGS_AFTER_S", "Reloadable", "Reloader"]
+__all__ = ["HANGS_AFTER_S", "Reloadable", "Reloader", "Stamp"]
 
 _logger = Logger("vizd.reloader")
 
 HANGS_AFTER_S = 5
 """A read of these small files is reported after this time. Even a busy disk needs less."""
+
+
+class Stamp(NamedTuple):
+    """Changes when a file is written or replaced. ``status_ns`` also changes with its mode and its owner."""
+
+    written_ns: int
+    size_bytes: int
+    inode: int
+    device: int
+    status_ns: int
+
+    def has_content_of(self, other: Stamp | None) -> bool:
+        """Return whether at most the mode or the owner has changed between the two."""
+        return other is not None and self._replace(status_ns=other.status_ns) == other
 
 
 class Reloadable(ABC):
@@ -39,13 +54,13 @@ class Reloadable(ABC):
     def reload(self) -> None:
         """Use what the file contains now. If that is not possible, keep the previous content, and log why."""
 
-    def stamp(self) -> tuple[int, ...]:
-        """Return a value that changes when the file is written or replaced.
+    def stamp(self) -> Stamp:
+        """Return the stamp of the file.
 
         :raises OSError, ValueError: its status can't be read.
         """
         status = self.path.stat()
-        return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
+        return Stamp(status.st_mtime_ns, status.st_size, status.st_ino, status.st_dev, status.st_ctime_ns)
 
     def problem(self) -> str | None:
         """Return a clause for ``/health`` if the file can't be used as it is now. It has no path and no secret."""

@@ -5,7 +5,7 @@ kept as digests, and error messages contain the number of a line instead of its 
 
 A file can be read while it is half written. So a token is *revoked*, which ends its connections, only when the file has
 not listed it for ``REVOKE_AFTER_S``. A valid file applies to new requests at once. An invalid one adds no token, and
-a missing one lists none.
+a missing one lists none. Neither does one that was changed, and that the daemon may no longer read.
 
 A valid token is accepted however many invalid ones came from the same address: all clients behind a proxy have one
 address, and an attacker must not be able to lock out the others. The length of a token protects it against guessing.
@@ -24,8 +24,8 @@ from typing import NamedTuple
 from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
-from vizd.access.reloader import Reloadable
-from vizd.util.text_file import content_lines, decode_text, describe_read_error, read_start
+from vizd.access.reloader import Reloadable, Stamp
+from vizd.util.text_file import AccessDenied, content_lines, decode_text, describe_read_error, read_start
 
 __all__ = ["FailedTokens", "TokenFile", "TokenLine", "header_digest"]
 
@@ -106,7 +106,8 @@ class TokenFile(Reloadable):
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
-        :param outlasts_deletion: the tokens stay valid while the file is missing. Nodes would lose events otherwise.
+        :param outlasts_deletion: the tokens stay valid while the file is missing or denied. Nodes would lose events
+            otherwise.
         :raises ValueError: the file cannot be used; the message contains the reason and what to use instead.
         """
         super().__init__(path)
@@ -114,6 +115,7 @@ class TokenFile(Reloadable):
         self._outlasts_deletion = outlasts_deletion
         self._problem: str | None = None
         self._logged_s = 0.0
+        self._file_stamp: Stamp | None
         self._file_stamp, self._content = self._read_file()
         if self._content.error is not None or not self._content.names:
             raise ValueError(self._content.error or f"it contains no token; {self.FILE_ADVICE}")
@@ -155,11 +157,14 @@ class TokenFile(Reloadable):
         return digest not in self._unrevoked and digest not in self._issued_digests
 
     def reload(self) -> None:
+        stamp = None
         try:
-            if self.stamp() != self._file_stamp:
+            stamp = self.stamp()
+            if stamp != self._file_stamp:
                 self._read_again()
         except (OSError, ValueError) as error:
-            self._process_failed_read(error)
+            has_changed = stamp is not None and not stamp.has_content_of(self._file_stamp)
+            self._process_failed_read(error, has_changed=has_changed)
             return
         self._revoke_unlisted(listed=self._content.names)
         if self._content.error is None:
@@ -167,13 +172,17 @@ class TokenFile(Reloadable):
         else:
             self._report(f"is rejected, and only previous tokens that it still lists stay valid: {self._content.error}")
 
-    def _process_failed_read(self, error: OSError | ValueError) -> None:
+    def _process_failed_read(self, error: OSError | ValueError, *, has_changed: bool) -> None:
         is_missing = isinstance(error, FileNotFoundError | NotADirectoryError)
         if is_missing and not self._outlasts_deletion:
             # The same file can come back, as when its directory was renamed.
-            self._file_stamp = ()
+            self._file_stamp = None
             self._revoke_unlisted(listed=())
             self._report("is missing, which revokes its tokens: restore it, or write a new one")
+        elif has_changed and isinstance(error, AccessDenied) and not self._outlasts_deletion:
+            # The change may have removed any token.
+            self._revoke_unlisted(listed=())
+            self._report(f"has changed, which revokes its tokens, because {error}")
         else:
             self._revoke_unlisted(listed=self.accepted)
             self._report(f"is rejected, and the previous tokens stay valid: {describe_read_error(error)}")
@@ -204,7 +213,7 @@ class TokenFile(Reloadable):
             self._logged_s = now_s
             _logger.warn("{path} {trouble}", path=self.path, trouble=problem)
 
-    def _read_file(self) -> tuple[tuple[int, ...], _Content]:
+    def _read_file(self) -> tuple[Stamp, _Content]:
         """Return the stamp of the file, and its content.
 
         :raises ValueError: the file cannot be read.

@@ -46,27 +46,31 @@ class ClusterMember:
         return f"{self.label} (number {self.publisher.node})"
 
 
-def find_member(members: Sequence[ClusterMember], text: str) -> ClusterMember:
-    """Return the member that has ``text`` as its number, name or label.
+def find_member(members: Sequence[ClusterMember], text: str | int) -> ClusterMember:
+    """Return the member that has ``text`` as its number, name or label. An ``int`` is only a number.
 
     If there is none, a label also matches as sentences write it: ``Node 2``, or ``2`` as in "nodes 2 and 3".
 
     :raises ActionError: ``text`` is empty, or matches no member or several.
     """
-    if not text:
+    if text == "":
         raise ActionError(Reason.INVALID, "the node is empty: give its number, name or label")
-    matches = [member for member in members if text in member.names]
-    if not matches:
-        spellings = (text.lower(), f"node {text}")
-        matches = [member for member in members if member.label.lower() in spellings]
-
-    quoted = repr(text[:_MAX_QUOTED_CHARACTERS])
+    matches = _matches(members, text)
+    quoted = repr(str(text)[:_MAX_QUOTED_CHARACTERS])
     if not matches:
         raise ActionError(Reason.NOT_FOUND, f"{quoted} is not a member of the cluster; {_members_hint(members)}")
     if len(matches) > 1:
         listed = _list_members(matches)
         raise ActionError(Reason.INVALID, f"{quoted} matches {listed}: give a number or label of only one")
     return matches[0]
+
+
+def _matches(members: Sequence[ClusterMember], text: str | int) -> list[ClusterMember]:
+    if isinstance(text, int):
+        return [member for member in members if member.publisher.node == text]
+    exact = [member for member in members if text in member.names]
+    spellings = (text.lower(), f"node {text}")
+    return exact or [member for member in members if member.label.lower() in spellings]
 
 
 def _members_hint(members: Sequence[ClusterMember]) -> str:

@@ -48,7 +48,7 @@ class SilenceActions:
         self._list_members = list_members
         self._now_ms = now_ms
 
-    def select_members(self, texts: Sequence[str]) -> list[ClusterMember]:
+    def select_members(self, texts: Sequence[str | int]) -> list[ClusterMember]:
         """Return the members that ``texts`` name, each once, in the order of their numbers."""
         if len(texts) > MAX_NODES:
             problem = f"{len(texts):,} nodes are too many: name at most {MAX_NODES}, or none for the whole cluster"

@@ -4,19 +4,20 @@ import secrets
 from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
+from msgspec.structs import replace
 from twisted.internet import defer
 from twisted.internet.interfaces import IReactorTime
 from twisted.logger import Logger
 
 from vizd.actions.errors import ActionError, Reason
-from vizd.eventlog.requests import OperatorRequest
+from vizd.eventlog.requests import STORE_TIMEOUT_MS, OperatorRequest
 from vizd.eventlog.window import Window
 
 __all__ = ["Caller", "RequestStore", "new_request_id"]
 
 _logger = Logger("vizd.actions")
 
-STORE_TIMEOUT_S = 5.0
+STORE_TIMEOUT_S = STORE_TIMEOUT_MS / 1_000
 """Time for the log to store a request. It is shorter than ``vizctl`` waits, so that the operator gets the reason."""
 MAX_WAITING = 200
 """So many requests may wait at a time. They stay far below the size of a window."""
@@ -53,8 +54,14 @@ def new_request_id() -> str:
 class RequestStore:
     """The requests that wait to be stored."""
 
-    def __init__(self, queue: RequestQueue, obstacle: Callable[[], str | None], reactor: IReactorTime) -> None:
-        """:param obstacle: returns why nothing can be stored now, as a message; or ``None``."""
+    def __init__(
+        self, queue: RequestQueue, obstacle: Callable[[], str | None], reactor: IReactorTime, now_ms: Callable[[], int]
+    ) -> None:
+        """
+        :param obstacle: returns why nothing can be stored now, as a message; or ``None``.
+        :param now_ms: returns the present, in the time of the log. All daemons of one log use the same clock for it.
+        """
+        self._now_ms = now_ms
         self._queue = queue
         self._obstacle = obstacle
         self._reactor = reactor
@@ -74,6 +81,7 @@ class RequestStore:
         self.check_storing()
         if len(self._waiting) >= MAX_WAITING:
             raise ActionError(Reason.UNAVAILABLE, f"{MAX_WAITING} requests wait to be stored: try again later")
+        request = replace(request, asked_ms=self._now_ms())
         stored = self._waiting[request.id] = defer.Deferred[None]()
         self._queue.submit(request)
         try:

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     import grpc
 
 __all__ = [
+    "LOCAL_HOSTS",
     "OperatorAccess",
     "grpc_target",
     "grpc_credentials",
@@ -37,7 +38,7 @@ __all__ = [
 ]
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
-_LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
+LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
 """With one of these hosts, ``--url`` names the same machine as the default of ``--grpc``."""
 
 with_grpc_target = click.option(
@@ -111,7 +112,9 @@ def operator_access(
     :raises ValueError: a PEM file can't be used, or only one of ``tls_cert`` and ``tls_key`` is given.
     """
     credentials = grpc_credentials(options, tls_cert, tls_key)
-    return OperatorAccess(grpc_target(options, target), grpc_token(options, publish_token_file), credentials)
+    return OperatorAccess(
+        grpc_target(options, target, credentials), grpc_token(options, publish_token_file), credentials
+    )
 
 
 def has_grpc_target() -> bool:
@@ -119,26 +122,37 @@ def has_grpc_target() -> bool:
     return click.get_current_context().get_parameter_source("target") is not ParameterSource.DEFAULT
 
 
-def grpc_target(options: CommonOptions, target: str) -> str:
+def grpc_target(options: CommonOptions, target: str, credentials: grpc.ChannelCredentials | None) -> str:
     """Return ``--grpc`` if it is given, and else the gRPC port of the daemon at ``--url``, or the default.
 
-    If a stated ``--url`` does not tell its gRPC port, exit: the default may be the daemon of another cluster.
+    If a stated ``--url`` does not tell its gRPC port, or another daemon answers there, exit.
 
     :raises click.UsageError: ``--url`` names another machine, and ``--grpc`` is not given.
     """
     if has_grpc_target() or not options.has_url:
         return target
-    if _host_in(options.url) not in _LOCAL_HOSTS:
+    if _host_in(options.url) not in LOCAL_HOSTS:
         command = click.get_current_context().info_name
         raise click.UsageError(f"{command} needs the gRPC port of the daemon at --url: give it as --grpc HOST:PORT")
     try:
-        return asyncio.run(_request_grpc_target(options))
+        target, process_id = asyncio.run(_request_grpc_target(options))
     except (DaemonError, ValueError, LookupError, TypeError) as error:
         exit_with_error(f"--url does not tell its gRPC port ({error}): give it as --grpc HOST:PORT")
+    from vizd.client.operator_requests import is_port_of  # Imported here because it loads gRPC, which is slow.
+
+    # A tunnel such as ``ssh -L 9090:localhost:9090`` keeps the number of the HTTP port, and forwards no other.
+    advice = "if --url is a tunnel, forward the gRPC port too, and give it as --grpc HOST:PORT"
+    try:
+        is_same_daemon = is_port_of(process_id, target, credentials)
+    except DaemonError as error:
+        exit_with_error(f"{error}; {advice}")
+    if not is_same_daemon:
+        exit_with_error(f"{target} belongs to another daemon than --url: {advice}")
+    return target
 
 
-async def _request_grpc_target(options: CommonOptions) -> str:
-    """Return the gRPC port that the daemon at ``--url`` names.
+async def _request_grpc_target(options: CommonOptions) -> tuple[str, str]:
+    """Return the gRPC port that the daemon at ``--url`` names, and the id of its process.
 
     :raises ValueError: it has none, or its ports have other numbers on this machine.
     """
@@ -155,7 +169,7 @@ async def _request_grpc_target(options: CommonOptions) -> str:
     listener = stats["grpc"]
     # The daemon may be in a container, so only an address of the loopback interface means the same here.
     host = "[::1]" if listener["interfaces"] == ["::1"] else "127.0.0.1"
-    return f"{host}:{listener['port']}"
+    return f"{host}:{listener['port']}", stats["process_id"]
 
 
 def _host_in(url: str) -> str | None:

@@ -14,6 +14,7 @@ from typing import Any
 import click
 
 from vizd.cli.credential_file import CREDENTIAL_FILE
+from vizd.cli.running import note_asked_daemon
 from vizd.client.api import Api
 from vizd.client.credentials import Token, first_token
 from vizd.client.subscriber import Subscriber
@@ -57,6 +58,7 @@ class CommonOptions:
         def report_once() -> None:
             click.echo("vizctl: waiting for the daemon, which is busy with this or other requests", err=True)
 
+        note_asked_daemon(functools.partial(Api, self.url, token=self.token(), ca=self.ca))
         return Api(self.url, token=self.token(), ca=self.ca, on_wait=report_once if reports_waiting else None)
 
     def subscriber(self, subscription: Subscription, *, wait: bool = False) -> Subscriber:

@@ -5,17 +5,21 @@ import os
 import select
 import signal
 import sys
+import traceback
 from collections.abc import Callable, Coroutine
 from typing import Any, NoReturn, cast
 
 import click
 
+from vizd import __version__
+from vizd.client.api import Api
 from vizd.client.errors import VERSION_ADVICE, DaemonError
 from vizd.util.printable import escape_unprintable
 
-__all__ = ["INTERRUPTED", "PIPE_CLOSED", "STDOUT_FD", "exit_with_error", "run_to_end"]
+__all__ = ["INTERRUPTED", "PIPE_CLOSED", "STDOUT_FD", "exit_with_error", "note_asked_daemon", "run_to_end"]
 
 STDOUT_FD = 1
+_ASKED_DAEMON = "vizd.asked_daemon"
 
 _SIGNAL_STATUS = 128
 """A shell reports this exit status plus the number of the signal that has ended a process."""
@@ -54,7 +58,10 @@ def run_to_end[Result](work: Coroutine[Any, Any, Result], *, is_endless: bool = 
         exit_with_error(str(error), error_status)
     except KeyError as error:
         # ``Api`` does not check the fields of an answer.
-        exit_with_error(f"an answer lacks the field {error}; {VERSION_ADVICE}", error_status)
+        if asyncio.run(_may_have_asked_other_version()):
+            exit_with_error(f"an answer lacks the field {error}; {VERSION_ADVICE}", error_status)
+        traceback.print_exception(error)
+        exit_with_error("this is a bug in vizctl: please report it with the lines above", error_status)
     except KeyboardInterrupt:
         status = 0 if is_endless else INTERRUPTED
         sys.exit(status)
@@ -68,6 +75,25 @@ def run_to_end[Result](work: Coroutine[Any, Any, Result], *, is_endless: bool = 
         _discard_output()
         exit_with_error(f"standard output: {error.strerror or error}", error_status)
     return result
+
+
+def note_asked_daemon(create_api: Callable[[], Api]) -> None:
+    """Record how to reach the daemon that the running command asks, so that an error can be traced to its version."""
+    context = click.get_current_context(silent=True)
+    if context is not None:
+        context.meta[_ASKED_DAEMON] = create_api
+
+
+async def _may_have_asked_other_version() -> bool:
+    context = click.get_current_context(silent=True)
+    if context is None or _ASKED_DAEMON not in context.meta:
+        return False
+    try:
+        async with context.meta[_ASKED_DAEMON]() as api:
+            health = await api.health()
+    except DaemonError:
+        return True
+    return bool(health.get("version") != __version__)
 
 
 async def _until_reader_is_gone[Result](work: Coroutine[Any, Any, Result]) -> Result:

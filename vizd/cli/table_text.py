@@ -5,9 +5,11 @@ The functions are pure. They serve all tables of ``vizctl``. Rich's own tables t
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import zip_longest
+from urllib.parse import urlsplit
 
 from rich.cells import cell_len, chop_cells
 
+from vizd.cli.grpc_options import LOCAL_HOSTS
 from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import two_units_text
 
@@ -93,10 +95,17 @@ def watched_note(url: str) -> str:
 def next_steps(url: str) -> list[str]:
     """Return the three ways to connect nodes to the daemon at ``url``, as the empty page has them."""
     url = url.rstrip("/")
+    parts = urlsplit(url if "//" in url else f"//{url}")
+    before, after = f" --url {url}", ""
+    if parts.scheme == "https" or parts.hostname not in LOCAL_HOSTS:
+        # Such a daemon has tokens, and its gRPC port can't be found through its URL.
+        host = f"[{parts.hostname}]" if ":" in str(parts.hostname) else parts.hostname
+        ca = " --ca FILE" if parts.scheme == "https" else ""
+        before, after = "", f" --grpc {host}:9091{ca} --publish-token-file FILE"
     return [
-        f"Watch unmodified nodes: vizctl --url {url} watch HOST,HOST,HOST",
+        f"Watch unmodified nodes: vizctl{before} watch HOST,HOST,HOST{after}",
         f"Or add the Rust publisher to each: {url}/static/manual/connecting-a-node.html",
-        f"Without a cluster, simulate one: vizctl --url {url} simulate",
+        f"Without a cluster, simulate one: vizctl{before} simulate{after}",
     ]
 
 

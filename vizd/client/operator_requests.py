@@ -9,11 +9,13 @@ from collections.abc import Sequence
 
 import grpc
 from google.protobuf.message import Message
+from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError, grpc_reason
 from vizd.client.grpc_calls import SERVICE, call_daemon
 from vizd.client.tls_advice import VIZCTL_TERMS, TlsAdvice
+from vizd.util.process_id import health_name_of
 from vizd.wire.vizd_pb2 import (
     BeginSilenceRequest,
     BeginSilenceResponse,
@@ -23,7 +25,9 @@ from vizd.wire.vizd_pb2 import (
     ForgetNodeResponse,
 )
 
-__all__ = ["request_end_of_silences", "request_forget", "request_silence"]
+__all__ = ["is_port_of", "request_end_of_silences", "request_forget", "request_silence"]
+
+_CHECK_HEALTH = "/grpc.health.v1.Health/Check"
 
 FORGET_METHOD = f"{SERVICE}/ForgetNode"
 BEGIN_SILENCE_METHOD = f"{SERVICE}/BeginSilence"
@@ -65,6 +69,21 @@ def request_end_of_silences(target: str, token: Token | None, credentials: grpc.
     return response.count
 
 
+def is_port_of(process_id: str, target: str, credentials: grpc.ChannelCredentials | None) -> bool:
+    """Return whether a gRPC port belongs to the daemon that has this ``process_id`` in ``/api/stats``.
+
+    :raises DaemonError: the port does not answer.
+    """
+    request = HealthCheckRequest(service=health_name_of(process_id))
+    try:
+        call_daemon(target, _CHECK_HEALTH, request, HealthCheckResponse, token=None, credentials=credentials)
+    except grpc.RpcError as error:
+        if error.code() in (grpc.StatusCode.NOT_FOUND, grpc.StatusCode.UNIMPLEMENTED):
+            return False
+        raise _operator_error(error, target, _CHECK_HEALTH, credentials) from None
+    return True
+
+
 def _call[Response: Message](
     target: str,
     method: str,
@@ -78,9 +97,15 @@ def _call[Response: Message](
     try:
         return call_daemon(target, method, request, response_type, token=token, credentials=credentials)
     except grpc.RpcError as error:
-        advice = TlsAdvice(VIZCTL_TERMS, credentials)
-        reason = advice.add_to(grpc_reason(error.details()))
-        if error.code() is grpc.StatusCode.UNIMPLEMENTED:
-            name = method.removeprefix(f"{SERVICE}/")
-            reason = f"it has no {name}: update the daemon, or let its proxy pass on this method"
-        raise DaemonError(f"{target}: {error.code().name}: {reason}") from None
+        raise _operator_error(error, target, method, credentials) from None
+
+
+def _operator_error(
+    error: grpc.RpcError, target: str, method: str, credentials: grpc.ChannelCredentials | None
+) -> DaemonError:
+    advice = TlsAdvice(VIZCTL_TERMS, credentials)
+    reason = advice.add_to(grpc_reason(error.details()))
+    if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+        name = method.removeprefix(f"{SERVICE}/")
+        reason = f"it has no {name}: update the daemon, or let its proxy pass on this method"
+    return DaemonError(f"{target}: {error.code().name}: {reason}")

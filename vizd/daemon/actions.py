@@ -26,7 +26,7 @@ def create_actions(
     def now_ms() -> int:
         return max(context.wall_ms(), log.head.end_ms or 0)
 
-    store = RequestStore(coalescer, obstacle, context.reactor)
+    store = RequestStore(coalescer, obstacle, context.reactor, now_ms)
     log.listen(store.process_window)
     folds = queries.folds
     return Actions(

@@ -5,14 +5,14 @@ at such a mark, and no further kind may be stored in this way: see ``requests``.
 """
 
 import hashlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from vizd.eventlog.marks import UNAUTHENTICATED, PublisherMark, SilenceRequest
-from vizd.eventlog.requests import BeginSilence, Carried, EndSilences, ForgetNode, OperatorRequest
+from vizd.eventlog.requests import BeginSilence, EndSilences, OperatorRequest
 from vizd.eventlog.window import Window
 
-__all__ = ["RefusedTokens", "derived_silence_id", "marks_of_requests", "refused_tokens_of", "requests_of"]
+__all__ = ["RefusedTokens", "derived_silence_id", "refused_tokens_of", "requests_of"]
 
 
 class RefusedTokens(NamedTuple):
@@ -28,7 +28,7 @@ def refused_tokens_of(mark: PublisherMark) -> RefusedTokens | None:
 
 def requests_of(window: Window) -> Sequence[OperatorRequest]:
     """Return the requests of operators in a window, whichever release has stored them."""
-    # The marks of such a window only repeat its requests, see ``marks_of_requests``.
+    # Release 3.0.0 has repeated the requests of such a window in its marks.
     if window.requests:
         return window.requests
     return [_convert(mark.silence, window.end_ms) for mark in window.marks if mark.silence is not None]
@@ -47,19 +47,3 @@ def derived_silence_id(from_ms: int, nodes: Sequence[int]) -> str:
     """Return the id of a silence that was stored without one. It is the same from its mark and from a keyframe."""
     subject = ",".join(map(str, (from_ms, *nodes)))
     return hashlib.sha256(subject.encode()).hexdigest()[:8]
-
-
-def marks_of_requests(requests: Iterable[Carried]) -> Iterator[PublisherMark]:
-    """Yield the marks that a window needs beside these requests.
-
-    Release 2.0.0 ignores requests, and can share a Redis with this one. It must not keep a silence that a request has
-    ended or shortened. So each end tells it to end all, and it learns of each silence that can replace one of its own.
-    """
-    for request in requests:
-        match request:
-            case ForgetNode():
-                yield request.mark
-            case EndSilences():
-                yield SilenceRequest(duration_ms=0).to_mark()
-            case BeginSilence(by=None, from_ms=None):
-                yield SilenceRequest(request.duration_ms, request.nodes, request.reason).to_mark()

@@ -4,7 +4,7 @@ A request changes nothing by itself. The folds apply it, on each daemon that sha
 
 The structs are a stored format: their tags and the names of their fields must stay, and a new field needs a default.
 A request with an unknown tag is skipped, so a new kind needs no new format. But an unknown field is ignored: a field
-that narrows what a request does needs a new tag.
+that narrows what an ordinary request does needs a new tag.
 """
 
 from collections.abc import Iterable
@@ -16,6 +16,7 @@ from vizd.eventlog.marks import FORGOTTEN, PublisherId, PublisherMark
 from vizd.eventlog.roll_calls import Heard, RollCall
 
 __all__ = [
+    "STORE_TIMEOUT_MS",
     "Acknowledge",
     "BeginSilence",
     "Carried",
@@ -26,7 +27,11 @@ __all__ = [
     "decode_carried",
     "decode_requests",
     "encode_requests",
+    "marks_of_requests",
 ]
+
+STORE_TIMEOUT_MS = 5_000
+"""A daemon waits this long for the log to store a request."""
 
 
 class _Request(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
@@ -34,10 +39,27 @@ class _Request(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
 
     :ivar id: random. The daemon that has accepted the request finds its result by it.
     :ivar by: the name of the operator; ``None`` if the daemon had no operators.
+    :ivar asked_ms: when that daemon accepted it, in the time of the log; 0 if that was not stored.
     """
 
     id: str
     by: str | None
+    asked_ms: int = 0
+
+    def is_late(self, stored_ms: int) -> bool:
+        """Return whether the daemon had given up on it before this time, as when its link to Redis was down.
+
+        Such a request lasts only until the end that was asked for, and ends nothing that was made after it.
+        """
+        return 0 < self.asked_ms < stored_ms - STORE_TIMEOUT_MS
+
+    def counts_from_ms(self, stored_ms: int) -> int:
+        """Return from when a duration counts that begins at once."""
+        return self.asked_ms if self.is_late(stored_ms) else stored_ms
+
+    def may_end(self, made_ms: int, stored_ms: int) -> bool:
+        """Return whether it may end or replace something that was made at ``made_ms``."""
+        return made_ms <= self.counts_from_ms(stored_ms)
 
 
 class BeginSilence(_Request, frozen=True, kw_only=True, tag="begin-silence"):
@@ -98,6 +120,11 @@ Carried = OperatorRequest | RollCall | Heard
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Carried).decode
+
+
+def marks_of_requests(requests: Iterable[Carried]) -> list[PublisherMark]:
+    """Return the marks that a window needs beside these requests."""
+    return [request.mark for request in requests if isinstance(request, ForgetNode)]
 
 
 def encode_requests(requests: Iterable[Carried]) -> list[bytes]:

@@ -10,10 +10,9 @@ from dataclasses import dataclass, field
 import msgspec
 
 from vizd.eventlog.clock import LogClock
-from vizd.eventlog.disguised_marks import marks_of_requests
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.requests import Carried
+from vizd.eventlog.requests import Carried, marks_of_requests
 from vizd.eventlog.window import WindowDraft
 from vizd.events.facet import Facet
 

@@ -22,6 +22,7 @@ from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.reflection import REFLECTION_SERVICES, Reflection
 from vizd.ingest.registry import Registry
+from vizd.util.process_id import PROCESS_ID, health_name_of
 from vizd.wire import vizd_pb2
 
 __all__ = ["SERVICE", "ClusterCallbacks", "Methods"]
@@ -78,7 +79,7 @@ class Methods:
     async def start_serving(self) -> None:
         """Answer health checks with SERVING."""
         # The empty name stands for the whole server.
-        for name in ("", SERVICE):
+        for name in ("", SERVICE, health_name_of(PROCESS_ID)):
             await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)
 
     async def stop_serving(self) -> None:

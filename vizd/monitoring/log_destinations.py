@@ -8,6 +8,7 @@ import os
 import stat
 import sys
 import syslog
+import textwrap
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -131,7 +132,8 @@ def select_output(twistd: Mapping[str, Any]) -> Output:
     # "-" stands for standard output.
     path = twistd.get("logfile") or ""
     if twistd.get("nodaemon") and path in ("", "-"):
-        return partial(_write_entries, _STDOUT, getattr(sys.stdout, "encoding", "utf-8"))
+        write = partial(_write_entries, _STDOUT, getattr(sys.stdout, "encoding", "utf-8"))
+        return partial(_write_with_priorities, write) if _is_journal(_STDOUT) else write
     if path == "-":
         raise SystemExit("vizd: --logfile: '-' is wrong: a background process has no stdout; use a file, or --nodaemon")
     path = path or _DEFAULT_PATH
@@ -141,6 +143,24 @@ def select_output(twistd: Mapping[str, Any]) -> Output:
         raise SystemExit(
             f"vizd: --logfile: {path!r} is wrong: {error.strerror}; use a file that can be written"
         ) from None
+
+
+def _is_journal(descriptor: int) -> bool:
+    """Return whether systemd has connected a descriptor to its journal. The variable alone may be inherited."""
+    try:
+        status = os.fstat(descriptor)
+    except OSError:
+        return False
+    return os.environ.get("JOURNAL_STREAM") == f"{status.st_dev}:{status.st_ino}"
+
+
+def _write_with_priorities(write: Output, entries: Sequence[Entry]) -> None:
+    """Begin each line with its priority, such as ``<4>``. The journal stores that, and removes it from the text."""
+    prefixed = []
+    for level, lines in entries:
+        prefix = f"<{_PRIORITIES.get(level, syslog.LOG_INFO)}>"
+        prefixed.append(Entry(level, textwrap.indent(lines, prefix)))
+    write(prefixed)
 
 
 def _write_entries(descriptor: int, encoding: str, entries: Sequence[Entry]) -> None:

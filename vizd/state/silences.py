@@ -47,6 +47,7 @@ class Silence(msgspec.Struct, frozen=True):
     :ivar reason: the operator's text; can be empty.
     :ivar by: its owner; ``None`` if the daemon had no operators.
     :ivar is_planned: it was requested before its start.
+    :ivar made_ms: when its request was stored; 0 if that is not known.
     """
 
     nodes: tuple[int, ...]
@@ -57,6 +58,7 @@ class Silence(msgspec.Struct, frozen=True):
     by: str | None = None
     is_planned: bool = False
     early_end: EarlyEnd | None = None
+    made_ms: int = 0
 
     @property
     def end_ms(self) -> int:
@@ -150,11 +152,16 @@ class Silences:
             self._begin(request)
         elif isinstance(request, EndSilences):
             early_end = EarlyEnd(self._now_ms, request.id, request.by, is_by_operator=True)
-            self._end(lambda silence: request.silence_id in (None, silence.id), early_end)
+
+            def is_ended(silence: Silence) -> bool:
+                return request.silence_id in (None, silence.id) and request.may_end(silence.made_ms, self._now_ms)
+
+            self._end(is_ended, early_end)
 
     def _begin(self, request: BeginSilence) -> None:
         now_ms = self._now_ms
         from_ms = max(now_ms, request.from_ms or 0)
+        until_ms = max(request.counts_from_ms(now_ms), request.from_ms or 0) + request.duration_ms
         is_planned = from_ms > now_ms
 
         def is_replaced(other: Silence) -> bool:
@@ -162,16 +169,21 @@ class Silences:
             has_same_start = other.from_ms == from_ms if is_planned else other.from_ms <= now_ms
             return has_same_start and other.by == request.by and other.nodes == request.nodes
 
+        later = (other for other in (*self.pending, *self.ended) if not request.may_end(other.made_ms, now_ms))
+        # The owner of a late request has repeated it meanwhile, and may have ended the repetition.
+        if any(map(is_replaced, later)):
+            return
         self._end(is_replaced, EarlyEnd(now_ms, request.id, request.by))
-        if len(self.pending) < self.MAX_SILENCES:
+        if until_ms > now_ms and len(self.pending) < self.MAX_SILENCES:
             silence = Silence(
                 nodes=request.nodes,
                 from_ms=from_ms,
-                until_ms=from_ms + request.duration_ms,
+                until_ms=until_ms,
                 reason=request.reason,
                 id=request.id,
                 by=request.by,
                 is_planned=is_planned,
+                made_ms=now_ms,
             )
             self.pending = (*self.pending, silence)
 

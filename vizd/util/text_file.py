@@ -3,13 +3,28 @@
 import json
 import os
 import re
+import select
 import stat
+import time
 from pathlib import Path
 
-__all__ = ["commented_lines", "content_lines", "decode_text", "describe_read_error", "read_limited", "read_start"]
+__all__ = [
+    "AccessDenied",
+    "read_pipe",
+    "commented_lines",
+    "content_lines",
+    "decode_text",
+    "describe_read_error",
+    "read_limited",
+    "read_start",
+]
 
 _COMMENT = re.compile(r"(?<!\S)#[^\r\n]*")
 _LINE_END = re.compile(r"\r\n|\r|\n")
+
+
+class AccessDenied(ValueError):
+    """The user may not read a file."""
 
 
 def describe_read_error(error: OSError | ValueError) -> str:
@@ -50,11 +65,44 @@ def read_start(path: Path, size_bytes: int, advice: str, *, allows_pipe: bool = 
             mode = os.fstat(file.fileno()).st_mode
             if allows_pipe or stat.S_ISREG(mode):
                 return file.read(size_bytes)
+    except PermissionError as error:
+        raise AccessDenied(f"it can't be read ({error.strerror}); {_access_advice(path)}") from None
     except (OSError, ValueError) as error:
         raise ValueError(f"it can't be read ({describe_read_error(error)}); {advice}") from None
     if stat.S_ISFIFO(mode):
         raise ValueError(f"it is a pipe and not a regular file, so it can't be read again; {advice}")
     raise ValueError(f"it is not a regular file; {advice}")
+
+
+def read_pipe(path: Path, max_bytes: int, timeout_s: float) -> bytes:
+    """Return what a program writes into a named pipe until it closes that.
+
+    :raises ValueError: it can't be read, is longer than ``max_bytes``, or is not closed in time.
+    """
+    content = b""
+    until_s = time.monotonic() + timeout_s
+    try:
+        with open(path, "rb", buffering=0, opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as pipe:
+            while select.select([pipe], [], [], max(0, until_s - time.monotonic()))[0]:
+                piece = pipe.read(max_bytes)
+                if piece == b"":
+                    return content
+                content += piece or b""
+                if len(content) > max_bytes:
+                    raise ValueError(f"it is over {max_bytes} bytes long")
+    except OSError as error:
+        raise ValueError(f"it can't be read ({describe_read_error(error)})") from None
+    raise ValueError(f"it is a pipe, which no program has written and closed within {timeout_s:g} s")
+
+
+def _access_advice(path: Path) -> str:
+    try:
+        status = path.stat()
+    except OSError:
+        return "let the user of this process enter its directory"
+    mode = stat.S_IMODE(status.st_mode)
+    owner = f"{status.st_uid}:{status.st_gid}"
+    return f"it has the mode {mode:04o} and the owner {owner}, so let user {os.geteuid()} read it"
 
 
 def decode_text(content: bytes) -> str:

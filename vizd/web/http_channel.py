@@ -61,6 +61,7 @@ SPARE_CONNECTIONS = 256
 
 _logger = Logger("vizd.site", observer=DEBUG_FILTER)
 
+_ENDLESS_LENGTH = re.compile(rb"content-length:[ \t]*[0-9]{100}", re.IGNORECASE)
 _TLS_HANDSHAKE = b"\x16"
 """The first byte of a client that uses TLS."""
 _INVALID_ESCAPE = re.compile(rb"%(?![0-9A-Fa-f]{2})")
@@ -186,6 +187,9 @@ class HttpConnection(HTTPChannel):
         # Folded headers are obsolete, and thousands of folded lines are slow to join.
         if line.startswith((b" ", b"\t")):
             self._respondToBadRequestAndDisconnect()
+        elif _ENDLESS_LENGTH.match(line):
+            # Twisted would pass it to ``int``, which raises an error for thousands of digits.
+            self._respondToBadRequestAndDisconnect(why="its Content-Length has too many digits")
         else:
             super().lineReceived(line)
 

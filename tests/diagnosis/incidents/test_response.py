@@ -1,7 +1,11 @@
 """Tests of ``vizd.diagnosis.incidents.response``: acknowledgements, and the actions in the story of an incident."""
 
+import html
+import re
 from dataclasses import replace
 
+import msgspec
+from markdown_it import MarkdownIt
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.actions import HOUR_MS, acknowledge, begin, end, request_id
@@ -13,7 +17,8 @@ from vizd.diagnosis.incidents.response.known import Circumstances, Known
 from vizd.diagnosis.incidents.response.record import Response
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.text.report import report
-from vizd.eventlog.requests import ForgetNode, WithdrawAcknowledgement
+from vizd.eventlog.requests import ForgetNode, OperatorRequest, WithdrawAcknowledgement
+from vizd.state.silences import Silence
 
 WORSE = "The acknowledgement of Ana ended, because the incident became worse."
 
@@ -252,7 +257,7 @@ class StoryTests(ResponseCase):
     def test_the_report_has_the_actions_as_text(self) -> None:
         self.cluster.request(acknowledge(self.lose_node_3().id, by="@ana", note="see [x](y) | z"))
         [row] = [line for line in report(self.cluster.one()).splitlines() if "acknowledged" in line]
-        self.assertIn("| `@ana` acknowledged the incident for 1 d (see `[x](y`) `\\x7c` z). |", row)
+        self.assertIn("| `@ana` acknowledged the incident for 1 d (see `[x](y`) `\\|` z). |", row)
 
     def test_a_file_has_them_and_the_silences_of_its_end_also_from_before_its_start(self) -> None:
         self.cluster = ServedCluster(shards=3)
@@ -270,3 +275,66 @@ class StoryTests(ResponseCase):
         [incident] = answer["incidents"]
         self.assertEqual([action["kind"] for action in incident["actions"]], ["silenced", "acknowledged"])
         self.assertEqual(incident["acknowledgement"]["by"], "Ana")
+
+
+class LateRequestTests(ResponseCase):
+    """Requests that reach the log long after their daemon has accepted them."""
+
+    def late[R: OperatorRequest](self, request: R, by_s: int = 25) -> R:
+        return msgspec.structs.replace(request, asked_ms=self.cluster.now_ms - 1_000 * by_s)
+
+    @property
+    def silences(self) -> tuple[Silence, ...]:
+        return self.cluster.folds.silences.pending
+
+    def test_a_silence_lasts_only_until_the_end_that_was_asked_for(self) -> None:
+        self.cluster.request(self.late(begin(15_000)))
+        self.assertEqual(self.silences, ())
+        request = self.late(begin(60_000))
+        self.cluster.request(request)
+        self.assertEqual([silence.until_ms for silence in self.silences], [request.asked_ms + 60_000])
+
+    def test_one_that_is_confirmed_in_time_lasts_in_full(self) -> None:
+        self.cluster.request(self.late(begin(1_000), by_s=4))
+        self.assertEqual([silence.until_ms - silence.from_ms for silence in self.silences], [1_000])
+
+    def test_it_ends_and_replaces_no_later_silence_and_stays_over_after_its_repetition(self) -> None:
+        repetition = begin(HOUR_MS, 1)
+        self.cluster.request(repetition)
+        self.cluster.request(self.late(begin(60_000, 1)), self.late(end(None)))
+        self.assertEqual([silence.id for silence in self.silences], [repetition.id])
+        self.cluster.request(end(repetition))
+        self.cluster.request(self.late(begin(HOUR_MS, 1)))
+        self.assertEqual(self.silences, ())
+
+    def test_an_acknowledgement_lasts_as_asked_and_neither_replaces_nor_withdraws_a_later_one(self) -> None:
+        incident_id = self.lose_node_3().id
+        self.cluster.wait(60)
+        self.cluster.request(self.late(acknowledge(incident_id, duration_ms=15_000)))
+        self.assertIsNone(self.cluster.one().acknowledgement)
+        request = self.late(acknowledge(incident_id, duration_ms=HOUR_MS))
+        self.cluster.request(request)
+        self.assertEqual(self.cluster.one().acknowledgement.until_ms, request.asked_ms + HOUR_MS)
+        self.cluster.request(acknowledge(incident_id, by="Bo"))
+        withdrawal = WithdrawAcknowledgement(id="w", by="Ana", incident_id=incident_id)
+        self.cluster.request(self.late(acknowledge(incident_id)), self.late(withdrawal))
+        self.assertEqual(self.cluster.one().acknowledgement.by, "Bo")
+
+
+class OwnTextTests(ResponseCase):
+    def test_the_silences_of_a_script_do_not_displace_that_of_a_person(self) -> None:
+        self.lose_node_3()
+        self.cluster.request(begin(HOUR_MS, 3))
+        for _ in range(60):
+            self.cluster.request(begin(HOUR_MS, 3, by="script"))
+        self.cluster.wait(5)
+        incident = self.cluster.one()
+        self.assertEqual([action.by for action in incident.actions], ["Ana", *["script"] * 49])
+        self.assertEqual(incident.omitted["actions"], 11)
+
+    def test_a_report_shows_a_note_as_typed_and_as_text(self) -> None:
+        note = "run `ls` ``a`b|c <b> می\u200cخواهم 👩\u200d💻"  # noqa: RUF001
+        self.cluster.request(acknowledge(self.lose_node_3().id, note=note))
+        markdown = MarkdownIt("commonmark").enable("table")
+        rendered = markdown.render(report(self.cluster.one()))
+        self.assertIn(f"({html.escape(note)}).", re.sub("</?code>", "", rendered))

@@ -94,6 +94,7 @@ class ServerTests(Logs):
         connector = Connector(parse_address(server.url), None, reactor)
         events: Any
         with capturedLogs() as events:
+            server.ask("CONFIG", "SET", "maxmemory", "1gb")
             for policy in ("noeviction", "allkeys-lru", "allkeys-lru"):
                 server.ask("CONFIG", "SET", "maxmemory-policy", policy)
                 connection = await connector.connect()
@@ -103,7 +104,7 @@ class ServerTests(Logs):
 
     async def test_the_warning_about_the_policy_ends_without_a_new_connection(self) -> None:
         self.patch(eviction, "CHECK_INTERVAL_S", 0.01)
-        server = self.redis("--maxmemory-policy", "allkeys-lru")
+        server = self.redis("--maxmemory-policy", "allkeys-lru", "--maxmemory", "1gb")
         connector = Connector(parse_address(server.url), None, reactor)
         connection = await connector.connect()
         self.assertIn("allkeys-lru", connector.eviction.warning)

@@ -3,9 +3,8 @@
 from collections.abc import Sequence
 
 from tests.support.events.decoded import WindowEvent
-from vizd.eventlog.disguised_marks import marks_of_requests
 from vizd.eventlog.marks import CLOSED, PublisherId, PublisherMark
-from vizd.eventlog.requests import OperatorRequest
+from vizd.eventlog.requests import OperatorRequest, marks_of_requests
 from vizd.eventlog.window import Window, WindowDraft
 
 

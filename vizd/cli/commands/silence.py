@@ -33,7 +33,6 @@ from vizd.cli.times import START_TYPE, Time
 from vizd.client.actions import ActionClient
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import Silence
-from vizd.events.selection import split_list
 
 __all__ = ["silence"]
 
@@ -53,9 +52,8 @@ class _Request:
     @property
     def split_nodes(self) -> tuple[str, ...]:
         """The nodes of arguments such as ``db-1,db-2``. A name may contain a comma, so these are tried second."""
-        nodes = tuple(node for argument in self.nodes for node in split_list(argument))
-        # No node at all would mean the whole cluster.
-        return nodes or self.nodes
+        # An empty part stays, so that the daemon refuses it.
+        return tuple(node.strip() for argument in self.nodes for node in argument.split(","))
 
 
 @click.command()
@@ -101,6 +99,8 @@ def silence(
     else:
         if ends_all:
             raise click.UsageError("--all belongs to off; for the whole cluster, name no NODE")
+        if not all(map(str.strip, arguments)):
+            raise click.UsageError("a NODE is empty: give its number, name or label, or none for the whole cluster")
         duration_ms = parse_action_duration(duration, "a silence", _DURATION_ADVICE)
         _begin(options, grpc_access, _Request(duration_ms, arguments, reason, start))
 

@@ -101,7 +101,7 @@ def simulate(
             token()
     except ValueError as error:
         raise click.UsageError(str(error)) from None
-    target = grpc_target(options, target)
+    target = grpc_target(options, target, credentials)
     run_simulation(simulation, target, token=token, credentials=credentials, is_json=options.is_json)
 
 

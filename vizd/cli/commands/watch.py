@@ -35,15 +35,16 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
 
     logging.basicConfig(format="%(asctime)s %(message)s", datefmt="%H:%M:%S")
     logging.getLogger("vizd.watch").setLevel(logging.INFO)
-    target = grpc_target(options, target)
     try:
+        credentials = grpc_credentials(options)
+        target = grpc_target(options, target, credentials)
         entries = parse_addresses(",".join(addresses))
         token = grpc_token(options, publish_token_file)
         watcher = Watcher(
             entries,
             target,
             token=token,
-            credentials=grpc_credentials(options),
+            credentials=credentials,
             last_addresses=_address_file(entries),
             tls_terms=VIZCTL_TERMS_WITHOUT_CERTIFICATE,
         )

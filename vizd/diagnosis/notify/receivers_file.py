@@ -1,6 +1,7 @@
 """Reads the receivers in the files of ``--notify-file``."""
 
 from collections.abc import Iterable, Sequence
+from functools import cache
 from pathlib import Path
 
 from vizd.diagnosis.notify.attempt import watch_libraries
@@ -8,7 +9,7 @@ from vizd.diagnosis.notify.line_checks import check_line
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_line import split_line
 from vizd.diagnosis.notify.stake import level_of
-from vizd.util.text_file import commented_lines, decode_text, read_limited
+from vizd.util.text_file import commented_lines, decode_text, read_limited, read_pipe
 
 __all__ = [
     "join_receivers",
@@ -21,6 +22,8 @@ __all__ = [
 
 MAX_RECEIVERS = 20
 """Each one needs a thread while a message is sent."""
+PIPE_TIMEOUT_S = 10.0
+"""A start waits this long for the program that writes a named pipe."""
 _MAX_FILE_BYTES = 65_536
 """Ample for ``MAX_RECEIVERS`` URLs. A longer file was probably named by mistake."""
 
@@ -56,11 +59,19 @@ def read_receivers(
 
     This also takes over the logging of Apprise, which would show the URLs.
 
-    :param allows_pipe: the caller does not read the file again, as a daemon does.
+    :param allows_pipe: the caller can wait for a pipe or a terminal without a limit.
     :raises ValueError: the file can't be used. The text has no part of a URL.
     """
     watch_libraries()
-    return parse_receivers(read_content(path, allows_pipe=allows_pipe), cluster_name, file_number)
+    is_named_pipe = path.is_fifo() and not allows_pipe
+    content = _read_pipe_once(path) if is_named_pipe else read_content(path, allows_pipe=allows_pipe)
+    return parse_receivers(content, cluster_name, file_number)
+
+
+@cache
+def _read_pipe_once(path: Path) -> bytes:
+    """Return what a secret manager serves. A start reads each file several times, but a pipe has its content once."""
+    return read_pipe(path, _MAX_FILE_BYTES, PIPE_TIMEOUT_S)
 
 
 def read_content(path: Path, *, allows_pipe: bool = False) -> bytes:

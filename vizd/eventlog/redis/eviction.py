@@ -42,6 +42,9 @@ class EvictionPolicy:
     def process_info(self, info: dict[str, str]) -> None:
         """Take the policy from an answer to INFO, and log a new one that evicts keys."""
         policy = info.get("maxmemory_policy", _SAFE_POLICY)
+        # Without a limit, Redis evicts nothing.
+        if info.get("maxmemory") == "0":
+            policy = _SAFE_POLICY
         if policy not in (self._policy, _SAFE_POLICY):
             _logger.warn(
                 "Redis has the maxmemory-policy {policy} and may delete the log or parts of it when its memory is full:"

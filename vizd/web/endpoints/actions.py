@@ -96,13 +96,13 @@ class _SilenceBody(Body):
     reason: str = ""
     from_ms: int | msgspec.UnsetType = msgspec.UNSET
 
-    def node_texts(self) -> list[str]:
+    def node_texts(self) -> list[int | str]:
         """Return the nodes; none for the whole cluster. A script's empty variable must not mean that."""
         if self.nodes is msgspec.UNSET:
             return []
         if not self.nodes:
             raise Refused(400, "parameter", "nodes is empty: name a node, or leave it out for the whole cluster")
-        return [str(node) for node in self.nodes]
+        return self.nodes
 
 
 class BeginSilenceEndpoint(ActionEndpoint):

@@ -67,11 +67,17 @@ class ResponseTracker:
         self._follow_news(record)
         response = record.response
         now_ms = self._time.now_ms
+        # A late request knows neither what an operator has done since, nor what has paged.
+        if not request.may_end(response.last_change_ms, now_ms):
+            return
         if isinstance(request, Acknowledge):
+            until_ms = request.counts_from_ms(now_ms) + request.duration_ms
+            if until_ms <= now_ms:
+                return
             self._accept_outage(response.known, self._descriptions.incident(record))
-            response.acknowledgement = Acknowledgement(request.by, now_ms, now_ms + request.duration_ms, request.note)
+            response.acknowledgement = Acknowledgement(request.by, now_ms, until_ms, request.note)
             self.results[request.id] = response.acknowledgement
-            deed = f"acknowledged the incident for {duration_text(request.duration_ms)}"
+            deed = f"acknowledged the incident for {duration_text(until_ms - now_ms)}"
             self._add_action(
                 record, Action(now_ms, "acknowledged", request.by, _sentence(request.by, deed, request.note))
             )
@@ -161,7 +167,7 @@ class ResponseTracker:
     def _new_actions_of(self, silence: Silence, record: Record) -> Iterator[Action]:
         """Yield the start of a silence, and its end if an operator has asked for that; unless the story has them."""
         response = record.response
-        if response.lacks_action("silenced", silence.id, silence.from_ms):
+        if response.lacks_action("silenced", silence.id, silence.by, silence.from_ms):
             subject = self._subject_of(silence)
             deed = f"silenced {subject} for {duration_text(silence.until_ms - silence.from_ms)}"
             if silence.is_planned:
@@ -169,7 +175,7 @@ class ResponseTracker:
             text = _sentence(silence.by, deed, silence.reason)
             yield Action(silence.from_ms, "silenced", silence.by, text, silence.id)
         end = silence.early_end
-        if end and end.is_by_operator and response.lacks_action("unsilenced", silence.id, end.at_ms):
+        if end and end.is_by_operator and response.lacks_action("unsilenced", silence.id, end.by, end.at_ms):
             deed = f"ended the silence{_of_other(silence.by, end.by)} for {self._subject_of(silence)}"
             yield Action(end.at_ms, "unsilenced", end.by, _sentence(end.by, deed), silence.id)
 

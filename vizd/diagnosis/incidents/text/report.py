@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from vizd.diagnosis.incidents.incident import Action, Advice, Incident, NodeVersion, Observation, Unseen
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.verdicts.phrases import exact_duration_text, joined
+from vizd.util.printable import escape_unprintable
 
 __all__ = ["iso_time", "report", "with_damage_note"]
 
@@ -186,7 +187,9 @@ def _list(items: Iterable[str]) -> str:
 
 def _table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     separator = ["---"] * len(columns)
-    return "\n".join(f"| {' | '.join(row)} |" for row in (columns, separator, *rows))
+    # A bar would end its cell, even in code.
+    escaped = ([cell.replace("|", "\\|") for cell in row] for row in rows)
+    return "\n".join(f"| {' | '.join(row)} |" for row in (columns, separator, *escaped))
 
 
 def _text(sentences: str) -> str:
@@ -205,17 +208,11 @@ def _safe_word(word: str) -> str:
 
 def _code(text: str) -> str:
     """Return any text as code."""
-    escaped = "".join(map(_safe_in_code, text))
-    return f"`{escaped}`"
-
-
-def _safe_in_code(character: str) -> str:
-    """Return a character, or its escape if it could end the code, its line or its cell."""
-    if character.isprintable() and character not in "`|":
-        return character
-    if character.isascii():
-        return f"\\x{ord(character):02x}"
-    return character.encode("unicode_escape").decode()
+    escaped = escape_unprintable(text)
+    # Code ends only at a run of as many backticks as it begins with. Markdown removes one space from each end.
+    fence = "`" * (1 + max(map(len, re.findall("`+", escaped)), default=0))
+    padding = " " if "`" in escaped else ""
+    return f"{fence}{padding}{escaped}{padding}{fence}"
 
 
 # Times.
