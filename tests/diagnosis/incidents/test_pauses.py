@@ -40,6 +40,14 @@ class StoryTests(SynchronousTestCase):
         faults = Fault(Kind.FAILED_FLUSH, 45, {2: 55}), Fault(Kind.FREEZE, 47, {1: 260, 2: 260})
         self.check(Story(1, 3, faults, swim_gives_up=True), rings=2)
 
+    def test_a_full_disk_stops_no_shard_because_other_replicas_have_to_reconnect(self) -> None:
+        disk = Fault(Kind.FULL_DISK, 45, {3: 79})
+        self.check(Story(3067, 3, (disk,), downtimes=(Span(70, 75),), has_swim=False), rings=1)
+
+    def test_a_second_process_that_connects_for_a_moment_is_no_restart(self) -> None:
+        faults = Fault(Kind.FREEZE, 45, {1: 80, 3: 80}), Fault(Kind.BRIEF_TWIN, 60, {2: 63})
+        self.check(Story(3057, 5, faults), rings=1)
+
 
 class PauseTests(SynchronousTestCase):
     def test_nothing_is_called_over_before_the_nodes_have_reconnected(self) -> None:

@@ -27,7 +27,7 @@ from vizd.diagnosis.incidents.text.affected import has_new_risks
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
 from vizd.diagnosis.incidents.text.faults import describe_faults
 from vizd.diagnosis.incidents.text.topics import HeldTopics
-from vizd.diagnosis.incidents.tracking.absences import Absences, current_links
+from vizd.diagnosis.incidents.tracking.absences import Absences, current_links, take_back_restarts
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.grouping import Groups
 from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks
@@ -153,6 +153,7 @@ class Incidents:
             self._writer.write_merged(merge)
         for record in self._groups.records.values():
             record.update_state(now_ms)
+            take_back_restarts(self._cluster.members, record.absences)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             self._downtime.date_starts(record)
             count_outages(record, self._cluster, self._downtime)

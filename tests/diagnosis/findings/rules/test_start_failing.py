@@ -91,6 +91,15 @@ class StartTests(DeathTests):
         self.cluster.report("Alive", [3], by=[1])
         self.assertEnds()
 
+    def test_no_shard_counts_on_a_start_that_hangs(self) -> None:
+        self.restart()
+        self.confirm()
+        self.cluster.open_shards(3)
+        self.cluster.wait(10)
+        self.cluster.close(2)
+        self.cluster.report("Suspect", [2], by=[1])
+        self.assertEqual(self.cluster.reasons(), {"no-majority": 2})
+
     def test_each_sign_of_work_ends_the_death(self) -> None:
         signs = {
             "its own Swim event": lambda: self.cluster.report("Alive", [3], by=[3]),

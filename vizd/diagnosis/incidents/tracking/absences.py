@@ -4,8 +4,10 @@ An absence is recorded from its first moment, before any rule has found it. An i
 its whole history.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import product
+
+from msgspec.structs import replace
 
 from vizd.diagnosis.incidents.tracking.absence import (
     BACK,
@@ -42,7 +44,7 @@ from vizd.diagnosis.verdicts.status import (
 )
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT
 
-__all__ = ["Absences", "current_links"]
+__all__ = ["Absences", "current_links", "take_back_restarts"]
 
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
@@ -146,6 +148,9 @@ class Absences:
             absence.kind = DEAD
             return
         kind = _kind_of(status)
+        # The others miss a twin, or a start that hangs. That shows no broken link.
+        if kind == PARTITIONED and self._cluster.members.deaths.is_held_dead(status.node):
+            kind = DEAD
         if kind is not None:
             self._process_away(status, kind)
             return
@@ -165,6 +170,10 @@ class Absences:
             away_ms = status.changed_ms
         missed_ms = self._downtime.missed_ms(status.node)
         away_ms = missed_ms or away_ms
+        # A process that has never worked was no return.
+        deaths = self._cluster.members.deaths
+        if deaths.is_beyond_doubt(status.node):
+            away_ms = min(away_ms, deaths.by_node[status.node].since_ms)
 
         absence = self._absence_of_process(status.node, kind, away_ms)
         # The daemon did not see the stream end, so the first step is the report of Swim.
@@ -268,11 +277,14 @@ class Absences:
         return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
 
     def _was_node_away(self, report: Report) -> bool:
-        """Return whether the node of a report seems frozen, or sent no data when the report was made."""
+        """Return whether the node of a report seems frozen, is not back, or was away when the report was made."""
+        members = self._cluster.members
+        if members.seems_frozen(report.node) or members.deaths.is_held_dead(report.node):
+            return True
         absence = self.newest.get(report.node)
-        was_silent = absence is not None and absence.has_been(SILENT)
-        covers_report = absence is not None and absence.since_ms <= report.since_ms <= absence.end_ms(NEVER_MS)
-        return (was_silent and covers_report) or self._cluster.members.seems_frozen(report.node)
+        if absence is None or not (absence.has_been(SILENT) or absence.has_been(DEAD)):
+            return False
+        return absence.since_ms <= report.since_ms <= absence.end_ms(NEVER_MS)
 
     def _add_link(self, report: Report) -> None:
         """Add a report to the absences of its two nodes, unless these had ended when it was made."""
@@ -291,6 +303,18 @@ class Absences:
             misses_absent_node = node != report.node and absence.kind != PARTITIONED and self._was_node_away(report)
             if not (may_have_been_frozen or misses_absent_node):
                 absence.links.add((report.reporter, report.node))
+
+
+def take_back_restarts(members: Members, absences: Sequence[Absence]) -> None:
+    """If a process has its number again, its node has not restarted: a second process had connected meanwhile."""
+    returned_ms: dict[int, int] = {}
+    for absence in absences:
+        if absence.has_ended_as(NEW_PROCESS) and members.incarnation(absence.node) == absence.incarnation:
+            returned_ms.setdefault(absence.node, absence.since_ms)
+    for absence in absences if returned_ms else ():
+        is_later = absence.since_ms >= returned_ms.get(absence.node, NEVER_MS)
+        if absence.end is not None and absence.end.kind == NEW_PROCESS and is_later:
+            absence.end = replace(absence.end, kind=BACK)
 
 
 def current_links(members: Members, absences: Iterable[Absence]) -> frozenset[Link]:

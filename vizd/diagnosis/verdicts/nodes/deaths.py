@@ -24,6 +24,8 @@ LOOP_STARTS = 2
 """So many failed starts speak against a node even if Swim does not confirm its death."""
 _MAX_TWINS = 8
 """So many refused processes of a node are kept, the newest. One wrong cluster has one."""
+_SLOW_START_MS = 8_000
+"""The shards count on a successor for this time, so that an ordinary restart changes no verdict about them."""
 _OVERDUE_MS = 15_000
 """By default, a node that sends no data pages after this time if Swim no longer probes it."""
 
@@ -39,6 +41,7 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     :ivar was_down: the node counted as failed before it had a successor.
     :ivar failed_starts: the successors that have ended before they worked.
     :ivar last_start_ms: for how long the last of them ran.
+    :ivar is_slow: a successor has run for ``_SLOW_START_MS`` after Swim has confirmed the death.
     :ivar is_of_twin: the present successor is a twin.
     :ivar has_twin_worked: that twin has worked before ``ended_ms``, and so probably in another cluster.
     :ivar runs_until_ms: a further process was refused while the twin had the number. It may be the node, and counts as
@@ -57,6 +60,7 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     runs_until_ms: int = 0
     sightings: Sightings = Sightings()
     last_start_ms: int = 0
+    is_slow: bool = False
 
     @property
     def is_unseen(self) -> bool:
@@ -95,8 +99,11 @@ class Deaths:
         return self.is_held_dead(node) and self.by_node[node].was_down
 
     def is_beyond_doubt(self, node: int) -> bool:
-        """Return whether a node is held dead, and its successor is a twin or follows a start that has failed."""
-        return self.is_held_dead(node) and (self.by_node[node].is_of_twin or self.by_node[node].failed_starts > 0)
+        """Return whether a node is held dead, and its successor is a twin, is slow, or follows a failed start."""
+        if not self.is_held_dead(node):
+            return False
+        death = self.by_node[node]
+        return death.is_of_twin or death.is_slow or death.failed_starts > 0
 
     def is_awaiting_work(self, node: int) -> bool:
         """Return whether a node has a successor that has not been seen working."""
@@ -248,6 +255,13 @@ class Deaths:
                 self._on_change(node)
             elif death.died_ms and not death.runs_until_ms and self._is_over(node, death):
                 self.end(node)
+            elif death.died_ms and death.confirmed_ms and not death.is_slow:
+                self._note_if_slow(node, death)
+
+    def _note_if_slow(self, node: int, death: Death) -> None:
+        if self._time.now_ms - self._members[node].process_ms >= _SLOW_START_MS:
+            self.by_node[node] = replace(death, is_slow=True)
+            self._on_change(node)
 
     def _is_over(self, node: int, death: Death) -> bool:
         """Return whether Swim has had the time to speak against a successor, and has not."""

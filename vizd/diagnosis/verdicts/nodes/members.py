@@ -20,7 +20,7 @@ from vizd.diagnosis.verdicts.nodes.node_verdict import NodeJudge
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Reachability, Report, Reports, find_reachability
 from vizd.diagnosis.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
-from vizd.eventlog.marks import CLOSED, SILENT, PublisherId
+from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, PublisherId
 from vizd.events.simulations import is_simulated
 from vizd.state.coverage import Coverage
 
@@ -43,7 +43,7 @@ VOUCHED = "vouched"
 UNSEEN = "unseen"
 """It sends no data, and may run."""
 GONE = "gone"
-"""Its process has ended. A twin, or a process whose start will fail too, may have its number."""
+"""Its process has ended. A twin, or a process that does not work yet, may have its number."""
 
 APPLYING_MS = 3_000
 """A follower applies and reports a write within this time, unless its events come from a backlog."""
@@ -148,6 +148,11 @@ class Members:
         """Return whether the stream of a node is open and not silent."""
         member = self.evidence.get(node)
         return member is not None and member.stream == TALKING
+
+    def is_interrupted(self, node: int) -> bool:
+        """Return whether the daemon has ended the stream of a node, which still has time to reconnect."""
+        member = self.evidence.get(node)
+        return member is not None and member.stream == INTERRUPTED
 
     def is_away(self, node: int) -> bool:
         """Return whether a node is a member, and is missing. See ``Member.is_away``."""

@@ -9,7 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from vizd.diagnosis.verdicts.event import LogTime
-from vizd.diagnosis.verdicts.nodes.members import SEEN, Members
+from vizd.diagnosis.verdicts.nodes.members import GONE, SEEN, Members
 from vizd.diagnosis.verdicts.shards.quorum import Quorum
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderState
@@ -191,12 +191,12 @@ class WritesJudge:
             return stalled
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
-        if self._is_seen_committing(shard, quorum, leader) and not shard.is_stalled_in_trouble:
+        if self._is_seen_committing(shard, quorum, leader) and not self._needs_stalled_engine(shard, quorum):
             shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
             return _MAJORITY
 
         # No majority can be seen. Name the replicas that it lacks.
-        if quorum.stalled:
+        if quorum.stalled and not quorum.is_majority(quorum.working | self._reconnecting(quorum)):
             return self._verdict("stalled", "{node} [stores|store] no writes", quorum.stalled)
         if quorum.unopened:
             template = "its majority needs {node}, which [has|have] restarted and not opened it again"
@@ -205,6 +205,21 @@ class WritesJudge:
             template = "its majority needs {node}, which [sends|send] no data"
             return self._verdict("majority-unseen", template, quorum.unseen)
         return self._verdict("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
+
+    def _needs_stalled_engine(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether a shard has no majority without its engines that stall. A few writes still end in a stall."""
+        if not shard.stalled:
+            return False
+        return not quorum.is_majority({node for node in quorum.voters if self._may_work(node)} - shard.stalled)
+
+    def _may_work(self, node: int) -> bool:
+        members = self._members
+        is_failed = members.liveness(node) == GONE or members.is_confirmed_dead(node)
+        return not is_failed and not self._disks.has_bad_probe(node)
+
+    def _reconnecting(self, quorum: Quorum) -> set[int]:
+        """Return the voters whose streams the daemon has ended. That does not make the other ones needed."""
+        return {node for node in quorum.unseen if self._members.is_interrupted(node) and self._may_work(node)}
 
     def _judge_challenge(self, shard: Shard, quorum: Quorum, leader: int) -> Writes | None:
         """Return the verdict if a replica that reaches the leader has begun a higher term, and nothing has followed.
@@ -311,6 +326,10 @@ class WritesJudge:
         """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
         with_errors = set(filter(self._disks.has_errors, quorum.working)) if self._disks.probes.evidence else set()
         if with_errors and _are_needed(with_errors, quorum, leader):
+            reconnecting = self._reconnecting(quorum)
+            if leader not in with_errors and quorum.is_majority((quorum.working | reconnecting) - with_errors):
+                template = "its majority needs {node}, which [sends|send] no data"
+                return self._verdict("majority-unseen", template, tuple(sorted(reconnecting)))
             return self._verdict("failing", "{node} can't write to [its disk|their disks]", tuple(sorted(with_errors)))
         blocked = self._judge_block(shard, quorum, leader)
         if blocked is not None:
