@@ -98,7 +98,9 @@ class ProbeTests(SynchronousTestCase):
         self.cluster.kill(3)
         self.probe(60)
         self.probe(40, "DiskProbeFailed", node=2, full=True)
-        self.assertEqual(self.cluster.titles()[1:], ["CRITICAL: Node 3 died; the disk of node 2 is full."])
+        self.assertEqual(self.cluster.titles()[1:], ["CRITICAL: The disk of node 2 is full."])
+        _, message = self.cluster.received[-1]
+        self.assertIn("Node 3 died; the disk of node 2 is full.", message.body)
 
     def test_a_full_disk_is_sent_during_a_restart_loop(self) -> None:
         for _ in range(4):

@@ -302,7 +302,13 @@ class Known(msgspec.Struct):
         if outage.has_late_stop(now_ms, self.page_ms, is_mending=is_mending and not is_repaired):
             return {OUTAGE}
         may_spread = has_new_cause or not outage.has_spread
-        has_long_stop = outage.has_long_stop(further.values(), now_ms)
+        # A shard that kept stopping is worse off if it now stays stopped. A start of the daemon dates stops anew.
+        _, resumed_ms = circumstances.pause_ms
+        known_until_ms = max(self.page_ms, resumed_ms + 2 * RECONNECT_MS)
+        recurring = set(incident.headline.recurring_shards)
+        returns_ms = [stop.from_ms for stop in incident.headline.stops if not recurring.isdisjoint(stop.shards)]
+        starts_ms = [*further.values(), *(at_ms for at_ms in returns_ms if at_ms > known_until_ms)]
+        has_long_stop = outage.has_long_stop(starts_ms, now_ms)
         # After a repair, further shards stop for their elections.
         if outage.has_doubled(incident, now_ms - self.news_ms) and (has_long_stop or not is_mending):
             return {OUTAGE if may_spread else GROWTH}
