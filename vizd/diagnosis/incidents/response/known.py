@@ -301,7 +301,9 @@ class Known(msgspec.Struct):
         is_repaired = all(fault.is_loss for fault in present.starts_ms)
         if outage.has_late_stop(now_ms, self.page_ms, is_mending=is_mending and not is_repaired):
             return {OUTAGE}
-        may_spread = has_new_cause or not outage.has_spread
+        # Shards that stop after a pause have a cause of their own, as in each turn of a rolling restart.
+        is_new_outage = outage.has_paused and outage.has_long_stop(further.values(), now_ms)
+        may_spread = has_new_cause or is_new_outage or not outage.has_spread
         # A shard that kept stopping is worse off if it now stays stopped. A start of the daemon dates stops anew.
         _, resumed_ms = circumstances.pause_ms
         known_until_ms = max(self.page_ms, resumed_ms + 2 * RECONNECT_MS)

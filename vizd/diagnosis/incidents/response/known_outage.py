@@ -42,6 +42,7 @@ class KnownOutage(msgspec.Struct):
     :ivar shards: each with the time since which it takes writes again; ``None`` while it does not.
     :ivar size: the number that people know. It follows the real one at a page, and when that has halved.
     :ivar has_spread: further shards have paged since the last new fault.
+    :ivar has_paused: at some time since the last page, no shard was stopped.
     :ivar is_only_risk: the pages so far have said only that shards are at risk.
     :ivar certain_ms: since when a shard is known to take no writes; ``None`` if none is.
     :ivar halved_ms: since when there is evidence that the real number has halved.
@@ -51,6 +52,7 @@ class KnownOutage(msgspec.Struct):
     shards: dict[int, int | None] = {}
     size: int = 0
     has_spread: bool = False
+    has_paused: bool = False
     is_only_risk: bool = False
     certain_ms: int | None = None
     halved_ms: int | None = None
@@ -84,6 +86,7 @@ class KnownOutage(msgspec.Struct):
         """
         headline = incident.headline
         size = outage_size(incident)
+        self.has_paused |= self.size > 0 and not size
         if not (size and incident.impact.stopped_now):
             self.certain_ms = None
         elif self.certain_ms is None:
@@ -151,6 +154,7 @@ class KnownOutage(msgspec.Struct):
         if outage_size(incident):
             self.shards |= {shard: None for stop in incident.headline.stops for shard in stop.shards}
             self._raise_size(outage_size(incident), incident)
+            self.has_paused = False
             self.is_only_risk = not incident.impact.stopped_now
 
     def _raise_size(self, size: int, incident: Incident) -> None:
