@@ -96,8 +96,10 @@ class StartTests(DeathTests):
         self.confirm()
         self.cluster.open_shards(3)
         self.cluster.wait(10)
+        self.assertEqual(self.cluster.folds.cluster.members.liveness(3), "seen", "alone, it changes no verdict")
         self.cluster.close(2)
         self.cluster.report("Suspect", [2], by=[1])
+        self.cluster.wait(1)
         self.assertEqual(self.cluster.reasons(), {"no-majority": 2})
 
     def test_each_sign_of_work_ends_the_death(self) -> None:

@@ -41,7 +41,7 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     :ivar was_down: the node counted as failed before it had a successor.
     :ivar failed_starts: the successors that have ended before they worked.
     :ivar last_start_ms: for how long the last of them ran.
-    :ivar is_slow: a successor has run for ``_SLOW_START_MS`` after Swim has confirmed the death.
+    :ivar is_slow: a successor has run for ``_SLOW_START_MS`` after a confirmed death, while a further node was down.
     :ivar is_of_twin: the present successor is a twin.
     :ivar has_twin_worked: that twin has worked before ``ended_ms``, and so probably in another cluster.
     :ivar runs_until_ms: a further process was refused while the twin had the number. It may be the node, and counts as
@@ -259,7 +259,11 @@ class Deaths:
                 self._note_if_slow(node, death)
 
     def _note_if_slow(self, node: int, death: Death) -> None:
-        if self._time.now_ms - self._members[node].process_ms >= _SLOW_START_MS:
+        if self._time.now_ms - self._members[node].process_ms < _SLOW_START_MS:
+            return
+        # A single slow start must not page, even if a shard seems to have only two replicas.
+        others = (other for other in self.by_node if other != node)
+        if any(self._members[other].is_away or self.is_held_dead(other) for other in others):
             self.by_node[node] = replace(death, is_slow=True)
             self._on_change(node)
 
