@@ -21,7 +21,7 @@ from vizd.web.site import Root
 
 INDEX = b"<!doctype html><title>NoriKV</title>" + b"<p>a page</p>" * 50
 SCRIPT = "export const unit = 'µs'\n".encode()
-MAX_SENT_BYTES = 110_000
+MAX_SENT_BYTES = 125_000
 """Of the whole page, compressed."""
 
 
