@@ -10,7 +10,7 @@ from vizd.diagnosis.findings.rules import RULES
 from vizd.diagnosis.findings.rules.disk import NEEDS_PROBE
 from vizd.diagnosis.incidents.tracking.problem import CAUSES
 from vizd.events.catalogue import TYPES, Field, Kind
-from vizd.messages import incidents
+from vizd.messages import incidents, stops
 from vizd.monitoring.metric_definitions import METRICS
 from vizd.schema import daemon_stats
 from vizd.schema.messages import schema_of
@@ -162,5 +162,6 @@ TABLES: dict[str, Callable[[], str]] = {
     "summary": lambda: _as_columns(_message_fields(incidents.Summary)),
     "incident": lambda: _as_columns(_message_fields(incidents.IncidentUpdate)),
     "reachability": lambda: _as_columns(_answer_fields(incidents.Reachability)),
+    "spares": lambda: _as_columns(_answer_fields(stops.Spares)),
     "copies": lambda: _as_columns(_answer_fields(incidents.Copies)),
 }

@@ -40,12 +40,12 @@ from vizd.web.site import Root
 
 FROM_MS = START_MS + 70_150
 """A second after node 3 has died."""
-VERDICTS = ("/api/incidents", "/api/cluster", "/api/reachability", "/api/copies")
+VERDICTS = ("/api/incidents", "/api/cluster", "/api/reachability", "/api/copies", "/api/spares")
 
 
 def answers(served: Served, from_ms: int = FROM_MS) -> dict[str, Any]:
     """Return what the API says about the present, and about the time since ``from_ms``."""
-    past = [f"/api/{name}?at={from_ms + 15_000}" for name in ("state", "incidents", "reachability")]
+    past = [f"/api/{name}?at={from_ms + 15_000}" for name in ("state", "incidents", "reachability", "spares")]
     spans = [f"/api/{name}?from={from_ms}" for name in ("history", "cluster", "coverage")]
     timeline = f"/api/timeline?from={round_up(from_ms, 1_000)}"
     found = {each: served.json(each) for each in (*VERDICTS, "/api/state", *past, *spans, timeline)}

@@ -130,6 +130,7 @@ type Silence = {
   /** The page adds this: whether it had not begun at the time of the answer. */
   isPlanned?: boolean;
 };
+type Spares = { fewest: number | null; of: number | null; no_spare: number[]; by_partition: number[] };
 type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[]; simulated_nodes?: number[] };
 type Stats = {
   total_events_received: number;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { absentSince, faultsOf, lacksSpare } from "../../../vizd/page/data/faults.js";
+import { absentSince, faultsOf } from "../../../vizd/page/data/faults.js";
 import { dayText, formatShare, markOf } from "../../../vizd/page/text/availability.js";
 
 const step = (at_ms, subject, over = false) => ({ at_ms, subject, over, text: "Text." });
@@ -24,13 +24,6 @@ test("an absence has the time of its step, but not that of an earlier fault", ()
   assert.deepEqual([absentSince({ since: 25_000 }, 30_000), absentSince({ since: 1_000 }, 30_000)], [25_000, 30_000]);
 });
 
-test("a shard lacks a spare replica only if a lost one leaves it a bare majority", () => {
-  const verdicts = ["up", "dead", "up", "not-reporting", "up"];
-  const byNode = new Map(verdicts.map((verdict, index) => [index + 1, { verdict }]));
-  const lacks = (...replicas) => lacksSpare({ writes: "yes", replicas }, byNode);
-  assert.deepEqual([lacks(1, 2, 3), lacks(1, 3, 4), lacks(1, 2, 3, 4, 5), lacks(1)], [true, false, false, false]);
-});
-
 test("a day has the mark of its worst time, and is never good without evidence", () => {
   const days = [
     { no_writes_ms: 1, at_risk_ms: 9 },
@@ -42,13 +35,4 @@ test("a day has the mark of its worst time, and is never good without evidence",
   assert.deepEqual(days.map(markOf), ["no", "risk", "unknown", "partly", "yes"]);
   assert.equal(dayText({ with_writes_ms: 5_000, at_risk_ms: 1 }), "With writes 5 s. Probably no writes < 1 s.");
   assert.deepEqual([0.999999, 0.29, 1].map(formatShare), ["99.99 %", "29 %", "100 %"]);
-});
-
-test("in a partition, a shard has lost the replicas that are not on the side of its leader", () => {
-  const lacks = (nodes, ...replicas) =>
-    lacksSpare({ writes: "yes", replicas, leader: replicas[0] }, new Map(nodes.entries()));
-  const uneven = ["partitioned", "partitioned", "up", "up", "up"].map((verdict) => ({ verdict }));
-  assert.deepEqual([lacks(uneven, 0, 1, 2), lacks(uneven, 2, 3, 0), lacks(uneven, 2, 3, 4)], [true, true, false]);
-  const even = [..."AAABBB"].map((side) => ({ verdict: "partitioned", side }));
-  assert.deepEqual([lacks(even, 0, 1, 3), lacks(even, 0, 1, 2)], [true, false]);
 });

@@ -36,7 +36,7 @@ function orderWithNode4(verdict, measurements = {}) {
   const nodes = [node(1), node(2), node(3), node(4, verdict)];
   const shards = [
     { ...shard(1, 1), replicas: [1, 2, 3] },
-    { ...shard(2, 1), replicas: [1, 2, 4] },
+    { ...shard(2, 1), replicas: [1, 2, 4], lacksSpare: true, hasLostSpare: verdict === "dead" },
   ];
   const measured = measuredOf([{ shard: 1, fsync_p99_ms: 80, ...measurements }]);
   return tableRows(modelOf(nodes, shards), measured, { column: "writes", text: "" }).map((each) => each.id);

@@ -55,10 +55,21 @@ test("the history has the time at risk apart from the time that is not known", (
 
 test("each sentence in the label of a shard has one full stop", () => {
   const byNode = new Map([[3, { verdict: "dead" }]]);
-  const shard = { id: 7, leader: 1, writes: "yes", replicas: [1, 2, 3], detail: "", problem: "Shard 7 flaps." };
-  assert.equal(shardLabel(shard, { byNode }), "Shard 7, led by node 1. It has no spare replica. Shard 7 flaps.");
+  const shard = {
+    id: 7,
+    leader: 1,
+    writes: "yes",
+    replicas: [1, 2, 3],
+    detail: "",
+    problem: "Shard 7 flaps.",
+    lacksSpare: true,
+  };
   assert.equal(
-    shardLabel({ ...shard, writes: "no" }, { byNode }),
+    shardLabel(shard, { byNode }),
+    "Shard 7, led by node 1. No spare replica is seen to work. Shard 7 flaps.",
+  );
+  assert.equal(
+    shardLabel({ ...shard, writes: "no", lacksSpare: false }, { byNode }),
     "Shard 7, led by node 1. It takes no writes. Shard 7 flaps.",
   );
 });

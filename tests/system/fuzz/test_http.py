@@ -12,7 +12,7 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
 
 PATHS = (
     "/", "/health", "/ready", "/metrics", "/api/stats", "/api/history", "/api/state", "/api/coverage", "/api/timeline",
-    "/api/insight", "/api/incidents", "/api/reachability", "/api/copies", "/api/shards",
+    "/api/insight", "/api/incidents", "/api/reachability", "/api/copies", "/api/spares", "/api/shards",
     "/api/storage", "/api/storage/fsyncs", "/api/storage/heat", "/api/openapi.json", "/api/asyncapi.json",
     "/api/operator", "/api/silences", "/api/silences/1", "/api/incidents/x.1/acknowledgement", "/api/nodes/1",
     "/api/ok-to-stop", "/ws/events", "/nowhere", "/../etc/passwd", "*", "",

@@ -38,7 +38,7 @@ class Insight:
     """The rules and their findings, as of the current window. ``cluster`` must fold each window first."""
 
     def __init__(self, cluster: Cluster, thresholds: Thresholds = _DEFAULTS) -> None:
-        self._cluster = cluster
+        self.cluster = cluster
         self._finding_store = FindingStore()
         self._rules = [rule(cluster, self._finding_store, thresholds) for rule in RULES if thresholds.is_enabled(rule)]
         # There are many marks and statuses of shards, so they are passed only to the few rules that use them.
@@ -58,7 +58,7 @@ class Insight:
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log: first its spans, marks and events, then the new verdicts."""
-        cluster = self._cluster
+        cluster = self.cluster
         self._clear_changes()
         if cluster.has_forgotten_simulation:
             # The rules do not see the last statuses, which some would take for a recovery.
@@ -100,8 +100,8 @@ class Insight:
         # A node that the daemon makes wait has no newer reports.
         if mark is not None and mark.is_waiting:
             return False
-        now_ms = self._cluster.time.now_ms
-        return now_ms - event_time_ms(event, self._cluster.members, now_ms) > STALL_LASTS_MS
+        now_ms = self.cluster.time.now_ms
+        return now_ms - event_time_ms(event, self.cluster.members, now_ms) > STALL_LASTS_MS
 
     def _clear_changes(self) -> None:
         for rule in self.rules_with_changes():
@@ -187,7 +187,7 @@ class Insight:
             # An engine whose events name no shard can't be matched with a replica.
             if "shard" in subject:
                 node, shard = subject["node"], subject["shard"]
-                self._cluster.shards.set_stalled(node, shard, is_stalled=is_engine_stopped(self._rules, node, shard))
+                self.cluster.shards.set_stalled(node, shard, is_stalled=is_engine_stopped(self._rules, node, shard))
 
     # Keyframes.
 
@@ -196,7 +196,7 @@ class Insight:
 
         :param time_range: the history of other times may be left out.
         """
-        return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen_inputs, time_range)
+        return keyframe_pieces(self.cluster, self._finding_store, self._rules, self._seen_inputs, time_range)
 
     def restore(self, pieces: Iterable[bytes], upgrade: Callable[[StoredInsight], StoredInsight] | None = None) -> None:
         """Restore the rules and ``cluster`` from a keyframe. Neither may have folded a window yet.
@@ -206,9 +206,9 @@ class Insight:
         :param upgrade: converts what an earlier release has stored in the same version of the format.
         :raises ValueError: the keyframe cannot be read. In that case, nothing has changed.
         """
-        stored = read_keyframe(pieces, self._cluster)
+        stored = read_keyframe(pieces, self.cluster)
         self._load(stored if upgrade is None else upgrade(stored))
-        self._cluster.clear_changes()
+        self.cluster.clear_changes()
         self._clear_changes()
 
     def restore_converted(self, stored: StoredInsight) -> None:
@@ -216,7 +216,7 @@ class Insight:
 
         The earlier version of the daemon judged differently, so all nodes and shards are judged again.
         """
-        cluster = self._cluster
+        cluster = self.cluster
         self._load(stored)
         cluster.members.reconsider_all()
         cluster.shards.reconsider_all()
@@ -233,7 +233,7 @@ class Insight:
         self._clear_changes()
 
     def _load(self, stored: StoredInsight) -> None:
-        restore_stored(stored, self._cluster, self._finding_store, self._rules)
+        restore_stored(stored, self.cluster, self._finding_store, self._rules)
         self._seen_inputs |= stored.header.seen
 
     def rewind(self, position: Position, at_ms: int) -> None:
@@ -288,4 +288,4 @@ class Insight:
     @property
     def truncated(self) -> bool:
         """Whether a rule has reached one of its limits, or shards are ignored because of a limit."""
-        return self._cluster.shards.is_full or any(rule.is_truncated for rule in self._rules)
+        return self.cluster.shards.is_full or any(rule.is_truncated for rule in self._rules)

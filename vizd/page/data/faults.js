@@ -1,5 +1,5 @@
 /**
- * The faults of nodes, and the shards that have no replica to spare. Pure.
+ * The faults of nodes. Pure.
  *
  * A fault is a step of an incident that is about the node and is not over. It gives the node's row a word and a start.
  */
@@ -72,33 +72,3 @@ const NOTICED_MS = 7_000;
  * @param {number} awayAt when its verdict stopped being `up`
  */
 export const absentSince = (fault, awayAt) => (fault?.since >= awayAt - NOTICED_MS ? fault.since : awayAt);
-
-const LOST_VERDICTS = ["dead", "unreachable", "left"];
-const LOST_WORDS = [WORDS["fsync-stopped"], WORDS["disk-hanging"]];
-
-/** Whether a node of the model is known to be of no use as a replica. */
-const isLost = (node) => LOST_VERDICTS.includes(node?.verdict) || LOST_WORDS.includes(node?.fault?.word);
-
-/** Whether a partition is between two nodes of the model. */
-function areSeparated(one, other) {
-  if (one?.side && other?.side) return one.side !== other.side;
-  // Until an incident names the sides, only the verdicts tell them: the nodes of the smaller side are `partitioned`.
-  return (one?.verdict === "partitioned") !== (other?.verdict === "partitioned");
-}
-
-/** Whether a shard takes writes, misses a replica, and would lose its majority with one more. */
-function lacksSpareAmong({ writes, replicas }, isUsable) {
-  const remaining = replicas.filter(isUsable).length;
-  const majority = Math.floor(replicas.length / 2) + 1;
-  return writes === "yes" && remaining < replicas.length && remaining <= majority;
-}
-
-/** Whether a shard that takes writes has no spare replica, because replicas are lost or cut off from its leader. */
-export function lacksSpare(shard, byNode) {
-  // A shard can have its majority on the smaller side of a partition. So the side of its leader counts.
-  const isUsable = (node) => !isLost(node) && !areSeparated(node, byNode.get(shard.leader));
-  return lacksSpareAmong(shard, (id) => isUsable(byNode.get(id)));
-}
-
-/** Like `lacksSpare`, but a partition does not count. */
-export const hasLostSpare = (shard, byNode) => lacksSpareAmong(shard, (id) => !isLost(byNode.get(id)));

@@ -47,10 +47,10 @@ export const areAllWatched = (nodes) => nodes.length > 0 && nodes.every((node) =
  *   The verdicts are those of `judgedAt`, the time of the summary, so that the two agree.
  */
 export function modelAt(sources, at, { incidents = [], judgedAt = at, isLive = false } = {}) {
-  const { clusterHistory } = sources.store;
+  const { clusterHistory, spares } = sources.store;
   // While live, a time that does not change lets the shards be reused from frame to frame.
   const movesAt = isLive ? Infinity : at;
-  const { shards, leads } = shardsAt(clusterHistory, judgedAt, movesAt, problemsOf(incidents));
+  const { shards, leads } = shardsAt(clusterHistory, judgedAt, movesAt, problemsOf(incidents), spares);
   const faults = faultsOf(incidents);
   const sides = sidesIn(incidents);
   const known = nodesAt(sources, at, judgedAt).map((node) => ({
@@ -83,9 +83,14 @@ function shownFault(node, fault, clusterHistory, judgedAt) {
 const shardsMemo = new Memo();
 
 /** The shards, and how many each node `leads`. They are the same objects until something changes. */
-function shardsAt(history, judgedAt, movesAt, problems) {
-  return shardsMemo.get([history, history.version, judgedAt, movesAt, [...problems].join()], () => {
+function shardsAt(history, judgedAt, movesAt, problems, /** @type {Spares} */ spares) {
+  return shardsMemo.get([history, history.version, judgedAt, movesAt, [...problems].join(), spares], () => {
+    const [noSpare, byPartition] = [new Set(spares?.no_spare), new Set(spares?.by_partition)];
     const shards = history.shardIds().flatMap((id) => shardAt(history, id, judgedAt, movesAt, problems.get(id)) ?? []);
+    for (const shard of shards) {
+      shard.lacksSpare = shard.writes === "yes" && noSpare.has(shard.id);
+      shard.hasLostSpare = shard.lacksSpare && !byPartition.has(shard.id);
+    }
     return { shards, leads: countBy(shards, (shard) => shard.leader) };
   });
 }
@@ -106,7 +111,7 @@ function problemsOf(incidents) {
 /**
  * A shard of the model; undefined if nothing was known about it then. Its `leader` is null if it has none, and
  * undefined if that is not known. `changedAt` is set if the leader has replaced another one. `ClusterHistory.leadership`
- * describes `mayBeOlder`.
+ * describes `mayBeOlder`. If it `lacksSpare` for another reason than a partition, it `hasLostSpare`.
  */
 function shardAt(clusterHistory, id, judgedAt, movesAt, problem) {
   const leadership = clusterHistory.leadership(id, judgedAt)?.value;
@@ -118,7 +123,19 @@ function shardAt(clusterHistory, id, judgedAt, movesAt, problem) {
   const isChange = typeof leader === "number" && before !== undefined && before !== leader;
   const changedAt = isChange ? since : undefined;
   const aboutLeader = { leader, term, since, mayBeOlder, changedAt, candidates };
-  return { id, writes, isAtRisk, reason, detail, replicas, ...aboutLeader, phase, problem };
+  return {
+    id,
+    writes,
+    isAtRisk,
+    reason,
+    detail,
+    replicas,
+    ...aboutLeader,
+    phase,
+    problem,
+    lacksSpare: false,
+    hasLostSpare: false,
+  };
 }
 
 /** A node of the model. `status` is the result of `ClusterHistory.verdict`. A measure without a value is NaN. */

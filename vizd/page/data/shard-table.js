@@ -1,5 +1,4 @@
 /** The rows of the table of shards, their order, and the bars above them. Pure. */
-import { hasLostSpare } from "./faults.js";
 import { countBy, sortedBy, sum } from "./lists.js";
 import { STAKE_WORDS, stakeOf } from "./stake.js";
 
@@ -9,7 +8,7 @@ const UNUSED = ["not-open", "partly-open", "left"];
 /** The conditions of shards, the worst first. */
 const CONDITIONS = ["no writes", "at risk", "in an incident", "not known", "stalls", "no spare", "well", "unused"];
 
-function conditionOf(row, byNode) {
+function conditionOf(row) {
   const { writes, isAtRisk, reason, problem, stalls } = row;
   if (isAtRisk) return "at risk";
   if (UNUSED.includes(reason)) return "unused";
@@ -18,7 +17,7 @@ function conditionOf(row, byNode) {
   if (writes !== "yes") return "not known";
   if (stalls) return "stalls";
   // A partition does not count: gossip changes its sides for moments, so the rows would jump and jump back.
-  return hasLostSpare(row, byNode) ? "no spare" : "well";
+  return row.hasLostSpare ? "no spare" : "well";
 }
 
 /** A key that puts the highest value of `field` first, and unknown values last. */
@@ -27,7 +26,7 @@ const highestFirst = (field) => (row) => -(row[field] ?? -1);
 /** By column, the key that its rows are sorted by, the lowest first. */
 const KEYS = {
   shard: (row) => row.id,
-  writes: (row, { byNode }) => CONDITIONS.indexOf(conditionOf(row, byNode)),
+  writes: (row) => CONDITIONS.indexOf(conditionOf(row)),
   leader: (row, { nodes, byNode }) => nodes.indexOf(byNode.get(row.leader)),
   replicas: (row, { byNode }) => row.replicas.filter((node) => byNode.get(node)?.verdict === "up").length,
   elections: highestFirst("elections"),
@@ -82,7 +81,7 @@ export function tableRows(model, measured, { column, isReversed, bar, text }) {
 
 /** A shard of the model with its measurements. This runs for each of thousands of shards, so it uses no spread. */
 function rowOf(shard, { elections, fsync, stalls, heat, stalled, load }) {
-  const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail } = shard;
+  const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail, lacksSpare, hasLostSpare } = shard;
   return {
     id,
     writes,
@@ -93,6 +92,8 @@ function rowOf(shard, { elections, fsync, stalls, heat, stalled, load }) {
     replicas,
     phase,
     detail,
+    lacksSpare,
+    hasLostSpare,
     elections,
     fsync,
     stalls,

@@ -31,6 +31,8 @@ export class Store {
   fsyncLimitMs = Infinity;
   /** The last answer of `/api/reachability` about the present. */
   reachability;
+  /** @type {Spares} the last answer of `/api/spares`, which is about the shown time */
+  spares;
   /** @type {number} the daemon numbers the changes of statuses; this is the newest one that the page has */
   change;
   /** The Shard events of the stream. They are added again when an answer replaces the history. */
@@ -76,6 +78,7 @@ export class Store {
     this.newestEvents.clear();
     this.clusterHistory = new ClusterHistory();
     this.change = undefined;
+    this.spares = undefined;
     this.writePressure = new WritePressure();
     // Any length of the steps will do: the next answers set their own.
     this.series.clear(1_000);

@@ -1,5 +1,4 @@
 /** The shards as a grid: a column for each shard, a row for each node. A column is a button that opens its shard. */
-import { lacksSpare } from "../data/faults.js";
 import { lookWithFault } from "../data/model.js";
 import { partitionLine, sidesOf } from "../data/partition.js";
 import { stakeOf } from "../data/stake.js";
@@ -54,7 +53,7 @@ export class ShardGrid {
     const { shards, nodes } = model;
     const column = sizes.width / Math.max(1, shards.length);
     const height = NUMBERS + nodes.length * sizes.cell;
-    const withoutSpare = shards.filter((shard) => lacksSpare(shard, model.byNode));
+    const withoutSpare = shards.filter((shard) => shard.lacksSpare);
     this.legend = legendOf(shards, changes, withoutSpare.length > 0);
     setStyles(this.root, { height });
     this.#drawColumns(model, changes, column, withoutSpare);

@@ -1,5 +1,4 @@
 /** The words and the style of a shard, for all views of the shards. */
-import { lacksSpare } from "../data/faults.js";
 import { STAKE_WORDS, stakeOf } from "../data/stake.js";
 import { onClick, setAttributes, showEach } from "../ui/dom.js";
 
@@ -41,7 +40,7 @@ export function shardLabel(shard, { byNode }) {
   const { id, leader, phase } = shard;
   let first = `Shard ${id}, ${leaderText(leader, byNode)}`;
   if (phase !== undefined) first += `, moving: ${PHASES[phase]}`;
-  const spare = lacksSpare(shard, byNode) ? "It has no spare replica." : "";
+  const spare = shard.lacksSpare ? "No spare replica is seen to work." : "";
   const sentences = [writesText(shard), spare, shard.problem].filter(Boolean);
   return sentences.length ? `${first}. ${sentences.join(" ")}` : first;
 }

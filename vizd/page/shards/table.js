@@ -2,7 +2,6 @@
  * The view for many shards: a bar for each leader, and a table with the worst shards first. A click on a heading sorts
  * the table, and a click on a bar filters it. `data/shard-table.js` computes the rows and the bars.
  */
-import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, tableRows } from "../data/shard-table.js";
 import { UNKNOWN, formatCount, formatMs, formatPercent, isKnown } from "../text/numbers.js";
@@ -198,7 +197,7 @@ export class ShardTable {
     });
     const fsyncStyle = row.fsync > store.fsyncLimitMs ? "amber" : "";
     const heatText = typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN;
-    setPieces(writes, ...writesPieces(row, model));
+    setPieces(writes, ...writesPieces(row));
     this.nameCells.drawLeader(leader, row, model, names, { isBold: hasNewLeader });
     this.nameCells.drawReplicas(replicas, row, model, names);
     setText(elections, formatCount(row.elections));
@@ -239,12 +238,12 @@ function loadText(perSecond) {
   return String(rounded);
 }
 
-function writesPieces(shard, { byNode }) {
+function writesPieces(shard) {
   const { writes, isAtRisk, reason, problem } = shard;
   const why = `, ${reason.replaceAll("-", " ")}`;
   if (writes === "no") return [["red", "none"], why];
   if (isAtRisk) return [["red", "probably none"], why];
   if (writes !== "yes") return [["text", "not known"], why];
   if (problem) return [["amber", problem]];
-  return lacksSpare(shard, byNode) ? ["yes, ", ["amber", "no spare replica"]] : ["yes"];
+  return shard.lacksSpare ? ["yes, ", ["amber", "no spare replica"]] : ["yes"];
 }

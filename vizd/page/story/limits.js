@@ -1,8 +1,8 @@
 /**
  * A part of the calm story that shows how much reserve the cluster has: the highest write pressure, the slowest fsyncs,
- * and the fewest replicas of a shard.
+ * and the fewest working replicas of a shard.
  */
-import { Memo, median, sortedBy } from "../data/lists.js";
+import { sortedBy } from "../data/lists.js";
 import { MEASURES } from "../data/measures.js";
 import { formatMs, formatPercent } from "../text/numbers.js";
 import { add, element, part, setHidden, setPieces, setStyles, setText, showEach } from "../ui/dom.js";
@@ -11,9 +11,6 @@ import { add, element, part, setHidden, setPieces, setStyles, setText, showEach 
 const PRESSURE_SPAN_MS = 12_000;
 
 export class Limits {
-  /** These rows need a look at each of thousands of shards. */
-  #replicaRows = new Memo();
-
   constructor(/** @type {Page} */ page, parent) {
     this.page = page;
     const { root, note, body } = part(parent, "Nearest to a limit");
@@ -23,7 +20,7 @@ export class Limits {
     this.meanings = add(body, "div");
   }
 
-  draw(/** @type {Model} */ { at, nodes, shards }) {
+  draw(/** @type {Model} */ { at, nodes }) {
     const { time, isOld, store } = this.page;
     const { fsyncLimitMs } = store;
     const rows = [];
@@ -38,7 +35,7 @@ export class Limits {
       rows.push(fsyncRow(slowest, fsyncLimitMs));
       meanings.push(MEASURES.p99.meaning);
     }
-    rows.push(...this.#replicaRows.get([shards], () => replicaRows(shards)));
+    if (store.spares?.of) rows.push(replicaRow(store.spares));
 
     const note = time.isLive && !time.file ? "last seconds" : "";
     setHidden(this.root, !rows.length || isOld);
@@ -67,11 +64,8 @@ function highest(nodes, valueOf) {
   return sortedBy(measured, (node) => -valueOf(node))[0];
 }
 
-function replicaRows(shards) {
-  const counts = shards.map((shard) => shard.replicas.length).filter(Boolean);
-  if (!counts.length) return [];
-  // The usual number is the median, not the highest: while a shard moves, it has more replicas.
-  return [{ name: "replicas of a shard, fewest", value: String(Math.min(...counts)), rest: ` of ${median(counts)}` }];
+function replicaRow(/** @type {Spares} */ { fewest, of }) {
+  return { name: "working replicas, fewest", value: String(fewest), rest: ` of ${of}` };
 }
 
 function fsyncRow({ label, p99 }, limitMs) {

@@ -17,6 +17,7 @@ import {
 import { drawIncidentRows } from "./incident-list.js";
 import { NodeStorage } from "./node-storage.js";
 import { paintSpark } from "./spark.js";
+import { StopAnswer } from "./stop-answer.js";
 
 /** The list of all incidents has the older ones. */
 const MAX_INCIDENTS = 5;
@@ -54,6 +55,7 @@ class OneNode {
       const [from] = page.time.range(page.plotWidth);
       page.compare(from, page.time.at, true);
     });
+    this.stopAnswer = new StopAnswer(page, this.root);
     this.requests = part(this.root, "Requests over gRPC");
     this.disk = part(this.root, "Disk and engines");
     this.storage = new NodeStorage(page, this.root);
@@ -68,6 +70,7 @@ class OneNode {
     this.#id = id;
     setHidden(this.silence, !page.canAct || page.isPast || !model.nodes.includes(node));
     setHidden(this.compare, !page.hasHourBefore(model.at));
+    this.stopAnswer.draw(model.nodes.includes(node) ? id : undefined);
     this.storage.draw(model, id);
     if (!node) {
       for (const section of [this.requests, this.disk, this.incidents]) setHidden(section.root, true);

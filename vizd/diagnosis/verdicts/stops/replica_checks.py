@@ -13,12 +13,12 @@ from vizd.diagnosis.verdicts.nodes.node_evidence import CATCHING_UP_MS
 from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_recovery import is_catching_up
-from vizd.diagnosis.verdicts.status import DEAD, LEFT, TALKING, UP
+from vizd.diagnosis.verdicts.status import DEAD, LEFT, TALKING, UP, NodeStatus
 from vizd.diagnosis.verdicts.stops.obstacles import Obstacle
 from vizd.diagnosis.verdicts.stops.sample import Sample
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 
-__all__ = ["STEADY_MS", "EvidenceChecks", "StatusChecks", "Voters"]
+__all__ = ["STEADY_MS", "EvidenceChecks", "StatusChecks", "Voters", "status_obstacle"]
 
 STEADY_MS = 10_000
 """A replica that has recovered counts as reliable after this time. A fault that flaps returns sooner."""
@@ -47,6 +47,23 @@ class Voters(NamedTuple):
         return len(self.nodes) + self.forgotten < self.size
 
 
+def _has_ended(status: NodeStatus) -> bool:
+    return status.stream != TALKING and status.verdict in (DEAD, LEFT)
+
+
+def status_obstacle(status: NodeStatus) -> Obstacle | None:
+    """Return why no replica of a node is seen to work, as far as its status shows that."""
+    if _has_ended(status) or status.stream == CLOSED:
+        return Obstacle.ENDED
+    if status.stream == INTERRUPTED:
+        return Obstacle.RECONNECTING
+    if status.stream != TALKING:
+        return Obstacle.SILENT
+    if status.verdict != UP:
+        return Obstacle.LEAVING if status.verdict == LEFT else Obstacle.CUT_OFF
+    return None
+
+
 class StatusChecks:
     """The checks that need only the statuses. An incident file can have no other evidence about its end."""
 
@@ -70,8 +87,7 @@ class StatusChecks:
 
     def has_ended(self, node: int) -> bool:
         """Return whether the process of a member has ended."""
-        status = self._cluster.statuses.nodes[node]
-        return status.stream != TALKING and status.verdict in (DEAD, LEFT)
+        return _has_ended(self._cluster.statuses.nodes[node])
 
     def reports_its_shards(self, node: int) -> bool:
         """Return whether the daemon would know each shard that a member has open."""
@@ -93,14 +109,8 @@ class StatusChecks:
         status = self._cluster.statuses.nodes.get(node)
         if status is None:
             return Obstacle.FORGOTTEN
-        if self.has_ended(node) or status.stream == CLOSED:
-            return Obstacle.ENDED
-        if status.stream == INTERRUPTED:
-            return Obstacle.RECONNECTING
-        if status.stream != TALKING:
-            return Obstacle.SILENT
-        if status.verdict != UP:
-            return Obstacle.LEAVING if status.verdict == LEFT else Obstacle.CUT_OFF
+        if obstacle := status_obstacle(status):
+            return obstacle
         if node in self._impaired:
             return Obstacle.NOT_STORING
         return Obstacle.UNSTEADY if self._now_ms - status.changed_ms < STEADY_MS else None

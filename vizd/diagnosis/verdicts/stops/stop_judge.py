@@ -12,7 +12,7 @@ from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING, UNOPENED_REASO
 from vizd.diagnosis.verdicts.stops.obstacles import FAULTS, Obstacle
 from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks, StatusChecks, Voters
 
-__all__ = ["Blame", "StopJudge", "is_safe_to_end"]
+__all__ = ["Blame", "StopJudge", "is_safe_to_end", "unopened_replicas"]
 
 
 @dataclass(slots=True)
@@ -168,6 +168,16 @@ class StopJudge:
         elif self._checks.keeps_electing(number):
             unsettled = Obstacle.ELECTING
         return _CheckedShard(number, voters, obstacles, unsettled)
+
+
+def unopened_replicas(cluster: Cluster) -> Iterator[tuple[int, int]]:
+    """Yield the node and the shard of each replica in use that is closed since its node has restarted."""
+    if cluster.is_rewound:
+        return
+    judge = StopJudge(cluster, EvidenceChecks(cluster))
+    for node in cluster.statuses.nodes:
+        if cluster.members[node].is_restart:
+            yield from ((node, shard) for shard in judge.unopened_by(node))
 
 
 def is_safe_to_end(cluster: Cluster, node: int) -> bool:

@@ -1,0 +1,32 @@
+/** Fetches how many replicas of the shards work at the shown time. The page does not count them itself. */
+import { Latest, Refresh } from "./requests.js";
+
+/** A replica can open or fail without a new summary. That is likely only while some are missing. */
+const LACKING_EVERY_MS = 2_000;
+const COMPLETE_EVERY_MS = 30_000;
+
+export class SparesFetch {
+  #latest = new Latest();
+  #refresh = new Refresh(COMPLETE_EVERY_MS, this.#latest);
+
+  constructor(/** @type {Page} */ page) {
+    this.page = page;
+  }
+
+  runIfDue() {
+    const { summary, time, store, isWall } = this.page;
+    // In a large cluster, the summary can change faster than answers arrive.
+    if (!summary || isWall || this.#latest.isWaiting) return;
+    const isLacking = summary.severity || store.spares?.fewest < store.spares?.of;
+    this.#refresh.everyMs = isLacking ? LACKING_EVERY_MS : COMPLETE_EVERY_MS;
+    this.#refresh.runIfDue(() => this.#fetch(), `${summary.at_ms}/${summary.short}`, time);
+  }
+
+  async #fetch() {
+    const { page } = this;
+    const answer = await this.#latest.ask("api/spares", { at: page.time.atParameter });
+    // After an error, the counts of another time must not stay.
+    page.store.spares = answer;
+    page.changed();
+  }
+}
