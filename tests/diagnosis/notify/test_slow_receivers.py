@@ -17,9 +17,10 @@ from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.webhook import Webhook
 from vizd.diagnosis.notify import receivers
-from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, watch_libraries
+from vizd.diagnosis.notify.attempt import watch_libraries
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.outcome import HAND_OVER_FAILURES, Attempt
 from vizd.diagnosis.notify.plugins import adapter_of, load_plugin
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.transport import SEND_TIMEOUT_S, ThreadTransport

@@ -15,7 +15,6 @@ import threading
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
 from typing import Any
@@ -24,13 +23,11 @@ import requests
 from urllib3.exceptions import InvalidHeader
 from urllib3.util import Retry, connection
 
-from vizd.diagnosis.notify.audience import NO_REFUSAL, RecipientTracker, Refusal
+from vizd.diagnosis.notify.audience import RecipientTracker
 from vizd.diagnosis.notify.connection_errors import causes_of, describe_connection_error
+from vizd.diagnosis.notify.outcome import Attempt
 
-__all__ = ["HAND_OVER_FAILURES", "Attempt", "observe_attempt", "watch_libraries"]
-
-HAND_OVER_FAILURES = 3
-"""After so many failures in a row at one receiver, another daemon may take over: the fault can be on this host."""
+__all__ = ["Attempt", "observe_attempt", "watch_libraries"]
 
 _PERMANENT_MAIL_CODES = range(500, 600)
 _LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
@@ -48,31 +45,6 @@ _send_mail = smtplib.SMTP.sendmail
 """The same for a mail."""
 _CONNECT_FUNCTIONS = {module: module.create_connection for module in (connection, socket)}
 """The same for the functions with which ``urllib3`` and ``smtplib`` open a TCP connection."""
-
-
-@dataclass(slots=True)
-class Attempt:
-    """What has happened to one message.
-
-    :ivar error: why it has failed; ``None`` if it has not.
-    :ivar is_partly_sent: it has failed, but one of several recipients has accepted it, or a piece of it has arrived.
-    :ivar retry_after_s: the pause that the server has asked for.
-    :ivar is_unreachable: the server has not accepted the TCP connection in time.
-    :ivar accepted: if it has failed, the digests of the recipients that have accepted it.
-    :ivar refusal: the mail addresses that were refused permanently.
-    """
-
-    error: str | None = None
-    is_partly_sent: bool = False
-    retry_after_s: float = 0
-    is_unreachable: bool = False
-    accepted: frozenset[str] = frozenset()
-    refusal: Refusal = NO_REFUSAL
-
-    @property
-    def has_arrived(self) -> bool:
-        """Whether at least one recipient has accepted the message."""
-        return self.error is None or self.is_partly_sent
 
 
 class _LostInRedirect(requests.RequestException):

@@ -17,9 +17,9 @@ from twisted.internet.interfaces import IReactorTime
 from twisted.logger import Logger
 
 from vizd.diagnosis.incidents.incident import Incident
-from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.outcome import HAND_OVER_FAILURES, Attempt
 from vizd.diagnosis.notify.schedules import Schedules, Subscriber
 from vizd.diagnosis.notify.stores import Store, StoreUnavailable
 

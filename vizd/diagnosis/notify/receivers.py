@@ -9,10 +9,11 @@ from functools import partial
 from typing import Any
 from urllib.parse import parse_qsl
 
-from vizd.diagnosis.notify.attempt import HAND_OVER_FAILURES, Attempt, observe_attempt
+from vizd.diagnosis.notify.attempt import observe_attempt
 from vizd.diagnosis.notify.audience import EVERYONE, RecipientTracker
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.outcome import HAND_OVER_FAILURES, Attempt
 from vizd.diagnosis.notify.plugins import Pager, adapter_of, drops_recipient, limit_pauses, load_plugin
 from vizd.diagnosis.notify.state_v1 import old_alert_key
 

@@ -138,12 +138,14 @@ class Memory:
     :ivar incidents: what was sent about the incidents of the log.
     :ivar staleness: what was sent about a log that stores nothing.
     :ivar certificates: what was sent about their expiry.
+    :ivar pages: what Prometheus is given about the incidents.
     """
 
     origin: str = field(default_factory=lambda: secrets.token_hex(8))
     incidents: Store = field(default_factory=MemoryStore)
     staleness: Store = field(default_factory=MemoryStore)
     certificates: Store = field(default_factory=MemoryStore)
+    pages: Store = field(default_factory=MemoryStore)
 
 
 class FileStore(Store):
@@ -235,18 +237,20 @@ class RedisStore(Store):
 
     is_shared = True
 
-    def __init__(self, connection: Callable[[], _Connection], memory: Memory) -> None:
+    def __init__(self, connection: Callable[[], _Connection], memory: Memory, key: str = _KEY) -> None:
         """
         :param connection: returns the connection of the log, and raises an error while there is none.
         :param memory: has a copy of the state while this daemon sends, for the case that Redis restarts empty.
+        :param key: that of the hash.
         """
+        self._key = key
         self._copy = memory.incidents
         self._connection = connection
         self._origin = memory.origin
 
     async def acquire(self, *, is_failing: bool) -> Sender:
         with self._redis() as redis:
-            result = int(await redis.run_script(_ACQUIRE, [_KEY], [self._origin, LEASE_MS, int(is_failing)]))
+            result = int(await redis.run_script(_ACQUIRE, [self._key], [self._origin, LEASE_MS, int(is_failing)]))
         if result > 0:
             return Sender(term=result, is_failing=is_failing)
         # Another daemon sends, so the copy is out of date from now on.
@@ -255,7 +259,7 @@ class RedisStore(Store):
 
     async def load(self) -> bytes:
         with self._redis() as redis:
-            state: bytes | None = await redis.call("HGET", _KEY, "state")
+            state: bytes | None = await redis.call("HGET", self._key, "state")
         if not state:
             state = await self._copy.load()
         await self._copy.save(state)
@@ -264,11 +268,11 @@ class RedisStore(Store):
     async def save(self, state: bytes) -> None:
         await self._copy.save(state)
         with self._redis() as redis:
-            await redis.run_script(_SET, [_KEY], [self._origin, "state", state])
+            await redis.run_script(_SET, [self._key], [self._origin, "state", state])
 
     async def release(self) -> None:
         with self._redis() as redis:
-            await redis.run_script(_SET, [_KEY], [self._origin, "until", 0])
+            await redis.run_script(_SET, [self._key], [self._origin, "until", 0])
 
     @contextmanager
     def _redis(self) -> Iterator[_Connection]:
