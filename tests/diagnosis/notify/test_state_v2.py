@@ -4,8 +4,8 @@ import json
 from dataclasses import replace
 from typing import Any
 
-from tests.diagnosis.notify.test_schedule import ScheduleCase, with_loss
 from tests.support.notifications import ended, opened
+from tests.support.schedules import ScheduleCase, with_loss
 from vizd.diagnosis.incidents.incident import Headline, Incident, Outline, Stop
 from vizd.diagnosis.incidents.response.faults import AWAY, FULL_DISK, HANGING_DISK, LOW_SPACE
 
