@@ -29,6 +29,7 @@ from vizd.legacy.time_at_risk import with_recurrences
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
+from vizd.state.packed_history import TimeRange
 from vizd.state.silences import SILENCES_PART, Silences
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
@@ -265,6 +266,22 @@ class Folds:
             **self.timeline.keyframe(whole=whole),
         }
         return _logging_errors((part, piece) for part, pieces in pieces_by_part.items() for piece in pieces)
+
+    def past(self, position: Position, time_range: TimeRange) -> Folds:
+        """Return new folds with what these knew at an earlier position, for an incident file that ends there.
+
+        They get only the histories, and none of the evidence, which is about the present. No window may be folded.
+
+        :param time_range: from the start of the file to the time of the log at ``position``.
+        """
+        past = Folds(self.settings)
+        past.coverage.take_past(self.coverage, time_range[1], self.cluster.history.names_at(time_range[1]))
+        past.cluster.take_past(self.cluster, position, time_range)
+        past.silences.take_past(self.silences, time_range[1])
+        past.storage.take_past(self.storage, time_range)
+        past.insight.take_past(self.insight, position, time_range)
+        past.incidents.take_past(self.incidents, time_range)
+        return past
 
     # Restoring keyframes.
 

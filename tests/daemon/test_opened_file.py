@@ -12,6 +12,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.resource import Resource
 from twisted.web.server import NOT_DONE_YET
 
+from tests.support.actions import HOUR_MS, acknowledge, begin, end
 from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.folds.windows import mark
@@ -170,6 +171,35 @@ class ExactFileTests(SynchronousTestCase):
         [incident] = daemon.json("/api/incidents")["incidents"]
         chunks = read_chunks(io.BytesIO(daemon.get(f"/api/export?from={cluster.now_ms - 5_000}").body))
         self.assertNotIn(incident["id"], repr(list(chunks)))
+
+    def test_a_file_has_nothing_from_after_its_end(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1, 2, 3)
+        earlier = begin(HOUR_MS, 1, by="Earlier", reason="from before")
+        cluster.request(earlier)
+        cluster.kill(2)
+        cluster.wait(5)
+        end_ms = cluster.now_ms
+        cluster.wait(1)
+        [incident] = cluster.folds.incidents.open_incidents()
+        cluster.connect(77)
+        cluster.kill(3)
+        cluster.request(acknowledge(incident.id, by="Later", note="a private note"), end(earlier, by="Later"))
+        cluster.request(begin(HOUR_MS, by="Later", reason="a private reason"))
+        cluster.wait(5)
+        daemon = serve_log(cluster.log, cluster.folds)
+        whole = daemon.get("/api/export").body
+        later_texts = [b"Later", b"a private note", b"a private reason", b"node-77", b"2 and 3"]
+
+        def texts_in(file: bytes) -> list[bytes]:
+            chunks = [chunk for chunk in read_chunks(io.BytesIO(file)) if chunk.head.kind == "keyframe"]
+            pieces = b"".join(piece for chunk in chunks for _, _, piece in chunk.items)
+            return [text for text in (b"from before", incident.id.encode(), *later_texts) if text in pieces]
+
+        self.assertEqual(texts_in(whole)[2:], later_texts)
+        for source in (daemon, serve_file(whole)):
+            early = source.get(f"/api/export?to={end_ms}").body
+            self.assertEqual(texts_in(early), [b"from before", incident.id.encode()])
 
     def test_windows_that_are_trimmed_during_the_export_are_a_gap_with_the_state_after_it(self) -> None:
         cluster = LoggedCluster(max_age_ms=200_000)

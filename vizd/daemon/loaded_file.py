@@ -137,7 +137,7 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     yield
     folds.incidents.restore(parts["incidents"])
     folds.silences.restore(parts.get(SILENCES_PART, ()))
-    folds.silences.rewind(log.latest_ms)
+    folds.silences.take_past(folds.silences, log.latest_ms)
     yield
     if STORAGE_PART in parts:
         folds.storage.restore(parts[STORAGE_PART], log.latest_ms)
@@ -147,7 +147,7 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     yield from _compute_state(log, log.head, folds.projection)
     yield from _restore_timeline(log, content.keyframes[log.head], folds)
 
-    # The folds were saved when the file was written, which can be long after its last window.
+    # The folds then have no evidence about the end of the file, and in a file of up to 3.0.0 also a later history.
     if position.seq > log.head.seq:
         folds.coverage.newest_ms = log.latest_ms
         folds.cluster.rewind(log.head, log.latest_ms)

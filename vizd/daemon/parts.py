@@ -68,4 +68,5 @@ def create_parts(
         cluster_name=status.cluster_name,
         metrics=metrics.response,
         settings=folds.settings,
+        past_folds=folds.past,
     )

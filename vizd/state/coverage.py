@@ -16,7 +16,7 @@ All processes with the same ``Hello.node`` are one node, with the name of the ne
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any
@@ -162,6 +162,25 @@ class NodeCoverage:
         self.lost.trim(before_ms)
         self.disconnected.trim(before_ms)
         self.received.trim(before_ms)
+
+    def past(self, at_ms: int, name: str) -> NodeCoverage:
+        """Return a copy with the time before ``at_ms``, when the node had this name."""
+        disconnected_ms = self.disconnected_ms if (self.disconnected_ms or 0) < at_ms else None
+        disconnected = self.disconnected.before(at_ms)
+        for lasting in disconnected.overlapping(at_ms - 1, at_ms):
+            disconnected_ms = lasting.from_ms
+            disconnected = disconnected.before(lasting.from_ms)
+        return NodeCoverage(
+            PublisherId(self.publisher.node, name, incarnation=0),
+            self.first_seen_ms,
+            disconnected_ms,
+            self.skew_ms,
+            lost=self.lost.before(at_ms),
+            disconnected=disconnected,
+            received=self.received.before(at_ms),
+            clock=self.clock and NodeClock(ahead_ms=self.clock.ahead_ms),
+            late=self.late.before(at_ms),
+        )
 
     def describe(self, from_ms: int, to_ms: int) -> dict[str, Any]:
         """Return the node's item of ``/api/coverage`` for the range [from_ms, to_ms).
@@ -389,6 +408,20 @@ class Coverage:
         self._trimmed_ms = header.trimmed_ms
         self._left_out_ms = header.left_out_ms
         self._nodes.update(nodes)
+
+    def take_past(self, source: Coverage, at_ms: int, names: Mapping[int, str]) -> None:
+        """Take what ``source`` knew at an earlier instant. No window may follow.
+
+        :param names: those of the nodes at that instant.
+        """
+        self.newest_ms = at_ms
+        self.oldest_ms = source.oldest_ms
+        self._left_out_ms = source._left_out_ms and min(source._left_out_ms, at_ms)
+        self._nodes.update(
+            (number, node.past(at_ms, names.get(number, node.publisher.name)))
+            for number, node in source._nodes.items()
+            if node.first_seen_ms < at_ms
+        )
 
     # Answers.
 

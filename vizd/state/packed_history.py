@@ -78,6 +78,12 @@ class PackedHistory(msgspec.Struct, array_like=True):
         if self.complete_from_ms <= before_ms:
             self.complete_from_ms = 0
 
+    def remove_after(self, at_ms: int) -> list[Chunk]:
+        """Remove the chunks that reach beyond an instant, and return them."""
+        later = [chunk for chunk in self.chunks if chunk.to_ms > at_ms]
+        self.chunks = [chunk for chunk in self.chunks if chunk.to_ms <= at_ms]
+        return later
+
     def at(self, at_ms: int) -> list[Chunk]:
         """Return the chunks of an instant."""
         return [chunk for chunk in self.chunks if chunk.from_ms <= at_ms < chunk.to_ms]

@@ -53,6 +53,15 @@ class ReceivedCounts:
         del self._starts_ms[:count]
         del self._totals_before[:count]
 
+    def before(self, at_ms: int) -> ReceivedCounts:
+        """Return a copy with the slots that start before ``at_ms``."""
+        count = bisect_left(self._starts_ms, at_ms)
+        counts = ReceivedCounts()
+        counts._starts_ms = self._starts_ms[:count]
+        counts._totals_before = self._totals_before[:count]
+        counts._total = self._total_before(at_ms)
+        return counts
+
     def count_between(self, from_ms: int, to_ms: int) -> int:
         """Return the number of events in [from_ms, to_ms), with the whole slots at both ends."""
         if from_ms >= to_ms:

@@ -226,8 +226,8 @@ class Silences:
         self.pending = tuple(silence for silence in silences if silence.end_ms > now_ms)
         self.current = self.holding_at(now_ms)
 
-    def rewind(self, at_ms: int) -> None:
-        """Make an earlier instant the present, such as the end of an incident file. No window may follow."""
-        begun = [silence for silence in (*self.ended, *self.pending) if silence.from_ms <= at_ms]
+    def take_past(self, source: Silences, at_ms: int) -> None:
+        """Take what ``source``, which can be this object, knew at an earlier instant. No window may follow."""
+        begun = [silence for silence in (*source.ended, *source.pending) if silence.from_ms <= at_ms]
         as_known = [replace(each, early_end=None) if each.end_ms > at_ms else each for each in begun]
         self.restore_converted(as_known, at_ms)

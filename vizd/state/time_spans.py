@@ -72,6 +72,15 @@ class CoverageSpans:
         del self._to_ms[:count]
         del self._events[:count]
 
+    def before(self, at_ms: int) -> CoverageSpans:
+        """Return a copy with the spans that start before ``at_ms``, without cutting them."""
+        count = bisect_left(self._from_ms, at_ms)
+        spans = CoverageSpans()
+        spans._from_ms = self._from_ms[:count]
+        spans._to_ms = self._to_ms[:count]
+        spans._events = self._events[:count]
+        return spans
+
     def end_of_excess_ms(self, max_spans: int) -> int:
         """Return the time for ``trim`` that leaves ``max_spans``; 0 if there are no more than that."""
         return self._to_ms[-max_spans - 1] if len(self) > max_spans else 0

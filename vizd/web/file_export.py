@@ -2,20 +2,22 @@
 
 Besides the windows, a file has keyframes: the saved content of the folds, which compute the state, the verdicts and so
 on from the log. The log can restore only the state of an earlier time. But the folds for coverage, verdicts and
-incidents contain their own history. So the file stores them as they are now, and its reader rewinds them.
+incidents contain their own history. A file that ends earlier than the log gets only that history, up to its end.
 
 The order in a file is: the header, the first state, these folds, the windows with further states between them, the
 last state, and the timeline. The folds come before the windows, so that an incomplete file has them, too.
 """
 
+from bisect import bisect_left
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Any, NamedTuple
 
 from vizd.diagnosis.engines.fold import STORAGE_PART
-from vizd.eventlog.interfaces import Trimmed
+from vizd.eventlog.interfaces import ILog, Trimmed
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import START, Gap, Page, PageLimits, Position, Window
+from vizd.folds import Folds
 from vizd.incident_file.chunks import Writable
 from vizd.incident_file.stored import Index, LogHeader, Piece, StoredFolds, start_timeline
 from vizd.incident_file.writer import CHUNK_BYTES, IncidentWriter
@@ -44,8 +46,6 @@ _PAGE_LIMITS = PageLimits(windows=16, memory_bytes=48 * 1024)
 """How much of the log is converted in one slice. That takes about 3 ms."""
 _MAX_BLOCK_WINDOWS = 200
 """A block also ends after this many windows, because empty ones would never fill it."""
-_OVERLAP_MS = 10_000
-"""The history in a file goes this far beyond its last window. In a shared log, an earlier window can end later."""
 _MARK_BYTES = 100
 """The estimated size of a mark: a note in a window beside its events, such as that a node has connected."""
 
@@ -199,7 +199,7 @@ class _Export:
         # The log grows during each wait. So these three are taken before the first one, to fit each other.
         end = end_of_range(log, to_ms)
         last_state = self._parts.past_states.current_view() if end == log.head else None
-        folds_position, folds = self._current_folds(end)
+        folds_position, folds = self._folds_at(end)
 
         await self._write_header(to_ms, url)
         await self._add_first_state()
@@ -219,21 +219,32 @@ class _Export:
         await self._add_keyframe(end, self._timeline.keyframe(whole=True))
         self._writer.end()
 
-    def _current_folds(self, end: Position) -> StoredFolds:
+    def _folds_at(self, end: Position) -> StoredFolds:
         """Return the keyframes of the folds for the windows up to ``end``, and their position."""
         parts = self._parts
-        # The log is itself that of a file. Its folds may be rewound, and then cannot make keyframes.
-        if parts.stored_folds is not None:
+        cluster = parts.storage.cluster
+        time_range = (self._first_ms, _latest_ms(parts.log, end, cluster.time.now_ms))
+        folds: Folds | DaemonParts
+        if end != parts.log.head or cluster.is_rewound:
+            folds = parts.past_folds(end, time_range)
+            # By a later position, the reader knows that the folds have only their history.
+            position = Position(end.seq + 1, end.total_events, end.end_ms)
+        elif parts.stored_folds is not None:
             return parts.stored_folds
-        time_range = (self._first_ms, (end.end_ms or 0) + _OVERLAP_MS)
+        else:
+            folds = parts
+            position = end
         keyframes = {
-            "coverage": parts.coverage.keyframe(),
-            "insight": parts.insight.keyframe(time_range),
-            "incidents": parts.incidents.keyframe(time_range),
-            STORAGE_PART: parts.storage.keyframe(time_range),
-            SILENCES_PART: parts.silences.keyframe(time_range),
+            "coverage": folds.coverage.keyframe(),
+            "insight": folds.insight.keyframe(time_range),
+            "incidents": folds.incidents.keyframe(time_range),
+            STORAGE_PART: folds.storage.keyframe(time_range),
+            SILENCES_PART: folds.silences.keyframe(time_range),
         }
-        return parts.log.head, keyframes
+        # The reader of a file without this part computes it from the windows.
+        if parts.stored_folds is not None and STORAGE_PART not in parts.stored_folds[1]:
+            del keyframes[STORAGE_PART]
+        return position, keyframes
 
     async def _write_header(self, to_ms: int | None, url: str) -> None:
         parts = self._parts
@@ -336,3 +347,19 @@ def _position_before(window: Window) -> Position:
     events_before = window.position.total_events - sum(window.counts) - window.skipped
     # The end of the missing window is not known, so the start of this one stands for it.
     return Position(window.seq - 1, events_before, end_ms=window.start_ms)
+
+
+def _latest_ms(log: ILog, position: Position, now_ms: int) -> int:
+    """Return the latest end of the windows up to a position.
+
+    After a step of the clock, and in a shared log, that need not be the end of the last one.
+    """
+
+    def have_all_ended(at_ms: int) -> bool:
+        try:
+            return log.position_ended_by(at_ms).seq >= position.seq
+        except Trimmed:
+            return False
+
+    end_ms = position.end_ms or 0
+    return end_ms + bisect_left(range(end_ms, now_ms), True, key=have_all_ended)

@@ -21,7 +21,7 @@ from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.eventlog.window import Position
 from vizd.events.selection import IdSelection
-from vizd.folds import Settings
+from vizd.folds import Folds, Settings
 from vizd.incident_file.stored import StoredFolds
 from vizd.messages.availability import Unrecorded
 from vizd.messages.incidents import Stale
@@ -67,7 +67,8 @@ class DaemonParts(StreamParts):
     :ivar stats: returns the body of ``/api/stats``.
     :ivar metrics: returns a content type and a body: OpenMetrics if its argument is true, else Prometheus text.
     :ivar settings: the options that an incident file stores.
-    :ivar stored_folds: the folds as that file stores them, which an export of it copies.
+    :ivar past_folds: ``Folds.past``.
+    :ivar stored_folds: the folds as that file stores them.
     :ivar file_times: when the daemon of that file has stored windows. A file has no record of availability.
     :ivar archive: ``None``: the daemon has none.
     :ivar actions: what operators can do; ``None`` for a file.
@@ -91,6 +92,7 @@ class DaemonParts(StreamParts):
     stats: Callable[[], dict[str, Any]]
     metrics: Callable[[bool], tuple[str, bytes]]
     settings: Settings
+    past_folds: Callable[[Position, tuple[int, int]], Folds]
     stored_folds: StoredFolds | None = None
     file_times: Sequence[tuple[int, int]] = ()
     archive: Archive | None = None

@@ -7,6 +7,7 @@ from tests.support.folds.windows import mark
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.requests import OperatorRequest
 from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds, Settings
 
@@ -41,6 +42,10 @@ class LoggedCluster:
             marks = (*marks, mark(1, events=len(events) - counted))
         facets, fragments = [facet for facet, _ in events], [text for _, text in events]
         self.log.append(WindowDraft(self.now_ms, length_ms, facets, fragments, marks))
+
+    def request(self, *requests: OperatorRequest) -> None:
+        """Append a window with these requests of operators."""
+        self.log.append(WindowDraft(self.now_ms, 50, [], [], (), requests=requests))
 
     def wait(self, seconds: int) -> None:
         """Let time pass without events."""

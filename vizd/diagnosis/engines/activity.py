@@ -216,6 +216,19 @@ class Activity:
         self._move_counts_to(open_period)
         return [*closed, sum_of([open_period], open_period.from_ms)]
 
+    def take_past(self, source: Activity, time_range: TimeRange) -> None:
+        """Take the periods of ``source`` that had ended by the end of a time range."""
+        at_ms = time_range[1]
+        self.counted_ms = at_ms
+        self.packed = source.packed.copy(time_range)
+        # A range of the answers can end 1 ms after the newest window.
+        end_ms = at_ms + 1
+        self.packed.remove_after(end_ms)
+        self.newest = list(source.read((round_down(end_ms, _CHUNK_MS), end_ms), PERIOD_MS))
+        # The last one of ``newest`` would count as open.
+        if self.newest:
+            self._pack_newest()
+
     def read(self, time_range: TimeRange, step_ms: int, skipped_ms: Set[int] = frozenset()) -> Iterator[Period]:
         """Yield the periods that lie within a range, in order. Some of one step may be summed already.
 

@@ -83,6 +83,12 @@ class Storage:
         self.history.trim(before_ms)
         self.activity.packed.trim(before_ms)
 
+    def take_past(self, source: Storage, time_range: TimeRange) -> None:
+        """Take what ``source`` knew of a time range at its end. No window may follow."""
+        open_spans = [opened.span for opened in source.cluster.spans]
+        self.history = source.history.past(time_range, open_spans)
+        self.activity.take_past(source.activity, time_range)
+
     # Keyframes.
 
     def keyframe(self, time_range: TimeRange = ALL_TIME) -> Iterator[bytes]:

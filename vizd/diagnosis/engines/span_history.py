@@ -1,7 +1,8 @@
 """The closed spans in the range of the log. Rolls of the WAL and elections are kept as spans without a duration."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
+from itertools import chain
 from typing import ClassVar
 
 import msgspec
@@ -58,6 +59,15 @@ class SpanHistory(msgspec.Struct):
         from_ms, to_ms = time_range
         newest = [span for span in self.newest if span.from_ms <= to_ms and _last_ms(span) >= from_ms]
         return SpanHistory(newest, self.packed.copy(time_range))
+
+    def past(self, time_range: TimeRange, open_spans: Iterable[Span]) -> SpanHistory:
+        """Return the spans of a time range, also those that are still open, as they were known at its end."""
+        at_ms = time_range[1]
+        past = self.copy(time_range)
+        later = SpanHistory(past.newest, PackedHistory(past.packed.remove_after(at_ms)))
+        spans = chain(*later.read(nodes=()), open_spans)
+        past.newest = [span.as_of(at_ms) for span in spans if span.known_ms <= at_ms]
+        return past
 
     def read(self, nodes: Collection[int]) -> Iterator[list[Span]]:
         """Yield the spans of some nodes in parts; without ``nodes``, of all. The history must not change meanwhile."""

@@ -140,7 +140,8 @@ class FindingStore:
             # ``changed_ms`` of a closed finding is when it closed. If that is 0, ``last_ms`` is the best estimate.
             was_open = finding.open or max(finding.last_ms, finding.changed_ms) > at_ms
             positions = tuple(evidence for evidence in finding.positions if evidence.seq <= position.seq)
-            kept.append(replace(finding, open=was_open, last_ms=min(finding.last_ms, at_ms), positions=positions))
+            last_ms, changed_ms = min(finding.last_ms, at_ms), min(finding.changed_ms, at_ms)
+            kept.append(replace(finding, open=was_open, last_ms=last_ms, changed_ms=changed_ms, positions=positions))
         self.restore(self.change_count, kept)
 
     def trim(self, before_ms: int) -> None:

@@ -243,6 +243,15 @@ class Insight:
         """
         self._finding_store.rewind(position, at_ms)
 
+    def take_past(self, source: Insight, position: Position, time_range: TimeRange) -> None:
+        """Take the findings that ``source`` had in a time range, which ends at ``position``."""
+        from_ms, at_ms = time_range
+        self._seen_inputs |= source._seen_inputs
+        self._finding_store.restore(source.change_count, source._finding_store.newest_versions)
+        self._finding_store.complete_from_ms = source.complete_from_ms
+        self.rewind(position, at_ms)
+        self._finding_store.trim(from_ms)
+
     # Answers.
 
     def listen(self, listener: Listener) -> None:

@@ -307,6 +307,11 @@ class Incidents:
         self._groups.records.clear()
         self._answers = RewoundAnswers(self._cluster, self._store, at_ms)
 
+    def take_past(self, source: Incidents, time_range: TimeRange) -> None:
+        """Take the versions that ``source`` had in a time range, to make a keyframe of them."""
+        self._writer.count = source.change_count
+        self._store.take_past(source._store, time_range)
+
     # The newest versions.
 
     @property

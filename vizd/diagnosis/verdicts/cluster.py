@@ -11,7 +11,7 @@ from typing import Any
 from vizd.diagnosis.verdicts.event import Event, LogTime, group_by_mark, read_event
 from vizd.diagnosis.verdicts.nodes.daemon_load import update_load
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
+from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, Member
 from vizd.diagnosis.verdicts.nodes.node_timeouts import NodeTimeouts
 from vizd.diagnosis.verdicts.nodes.stream_marks import ProcessChange, StreamMarks
 from vizd.diagnosis.verdicts.nodes.swim_events import SwimEvents
@@ -30,6 +30,7 @@ from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import kind_table
 from vizd.state.coverage import COMPLETE, Coverage
+from vizd.state.packed_history import TimeRange
 from vizd.state.timeline.fold import Timeline
 
 __all__ = ["Cluster"]
@@ -65,7 +66,7 @@ class Cluster:
     :ivar have_refusals_changed: that window has changed the clause of ``token_refusals``.
     :ivar has_forgotten_simulation: that window has removed all members and shards, which were simulated. It has no
         events.
-    :ivar is_rewound: the evidence is of a later time than the statuses, see ``rewind``.
+    :ivar is_rewound: there is no evidence about the time of the statuses, see ``rewind``.
     """
 
     def __init__(
@@ -230,6 +231,17 @@ class Cluster:
         self.time.position = position
         self.history.rewind(at_ms)
         self.statuses.restore(self.history.at(at_ms))
+
+    def take_past(self, source: Cluster, position: Position, time_range: TimeRange) -> None:
+        """Take the statuses, reports and names that ``source`` had in a time range, which ends at ``position``."""
+        from_ms, at_ms = time_range
+        self.history.restore(source.history.stored(time_range))
+        self.rewind(position, at_ms)
+        self.members.reports.take_past(source.members.reports, time_range)
+        named = [(node, Member(stream_ms=at_ms, name=status.name)) for node, status in self.statuses.nodes.items()]
+        former = [(node, member) for node, member in source.members.former.items() if member.at_ms <= at_ms]
+        self.members.restore(named, former)
+        self.trim(from_ms)
 
     # Answers.
 

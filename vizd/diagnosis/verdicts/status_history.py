@@ -186,6 +186,10 @@ class StatusHistory:
         statuses = self._segment(self._index_at(known_ms)).at(known_ms)
         return [status for status in statuses if status.changed_ms <= at_ms]
 
+    def names_at(self, at_ms: int) -> dict[int, str]:
+        """Return the name of each node that had one at a time."""
+        return {status.node: status.name for status in self.at(at_ms) if isinstance(status, NodeStatus) and status.name}
+
     def changed_since(self, change: int) -> list[SubjectStatus] | None:
         """Return the changes since ``change_count`` was ``change``; ``None`` if they are too many, or not known."""
         count = self.change_count - change

@@ -135,12 +135,26 @@ class IncidentStore:
             if not incident.open:
                 self.ended[incident.id] = incident
 
+    def take_past(self, source: IncidentStore, time_range: TimeRange) -> None:
+        """Take the versions that ``source`` had in a time range."""
+        from_ms, at_ms = time_range
+        self.restore(source.copy_between(time_range))
+        self.dropped_until_ms = source.dropped_until_ms
+        self.summaries = source.summaries.copy(time_range)
+        self.rewind(at_ms)
+        self.summaries.rewind(at_ms)
+        self.summaries.trim(from_ms)
+
     def rewind(self, at_ms: int) -> None:
         """Remove all versions of incidents after an instant. ``add`` must not be called any more."""
         # An incident whose versions of that time were dropped is removed here, with its note about them.
         self.dropped_until_ms = self.complete_from_ms
         versions = []
-        for history in self.histories.values():
+        for incident_id, history in self.histories.items():
+            # Decoding hundreds of incidents that had already ended would delay the windows.
+            if incident_id in self.ended and history.newest_ms <= at_ms:
+                versions.append(self.ended[incident_id])
+                continue
             history.rewind(at_ms)
             version = history.at(at_ms, Incident)
             if version is not None:

@@ -101,7 +101,7 @@ class History(msgspec.Struct, array_like=True):
         """Remove the versions after an instant."""
         self.versions = self._versions_until(at_ms)
         self.size_bytes = sum(version.size_bytes for version in self.versions[1:])
-        self.packed.chunks = [chunk for chunk in self.packed.chunks if chunk.to_ms <= at_ms]
+        self.packed.remove_after(at_ms)
 
     def copy(self, time_range: TimeRange) -> History:
         """Return a copy that later versions do not change. It has the newest version, and all of a time range."""

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from vizd.diagnosis.verdicts.nodes.partitions import Sides, find_sides
 from vizd.diagnosis.verdicts.status import LEFT, TALKING, NodeStatus
-from vizd.state.packed_history import Chunk, PackedHistory, pack, unpack
+from vizd.state.packed_history import Chunk, PackedHistory, TimeRange, pack, unpack
 
 __all__ = ["CONFIRMED", "EndedReport", "Reachability", "Report", "Reports", "find_reachability"]
 
@@ -178,6 +178,19 @@ class Reports:
             self.add(report)
         self._ended.extend(ended)
         self.packed = packed
+
+    def take_past(self, source: Reports, time_range: TimeRange) -> None:
+        """Take the reports that ``source`` had in a time range, as they were at its end."""
+        at_ms = time_range[1]
+        self.packed = source.packed.copy(time_range)
+        chunks = self.packed.remove_after(at_ms)
+        unpacked = (unpack(chunk.content, list[EndedReport], _MAX_UNPACKED_BYTES) for chunk in chunks)
+        # One that was still valid ends just after the range. Two of the same nodes can overlap, which ``add`` refuses.
+        after_ms = at_ms + 1
+        valid = (EndedReport(report, after_ms) for report in source)
+        for report, ended_ms in chain(*unpacked, source._ended, valid):
+            if report.since_ms <= at_ms:
+                self._ended.append(EndedReport(report, min(ended_ms, after_ms)))
 
 
 def _remove_entry(index: dict[int, dict[int, Report]], node: int, other: int) -> None:

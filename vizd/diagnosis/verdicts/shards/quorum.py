@@ -122,6 +122,11 @@ class Quorums:
         """Return the number of replicas that a group should have."""
         return self._replication_factor or max(group.size, self.usual_size)
 
+    @property
+    def standard_size(self) -> int:
+        """The number of replicas of a group, without evidence."""
+        return self._replication_factor or DEFAULT_SIZE
+
     def may_be_larger(self, quorum: Quorum) -> bool:
         """Return whether a group has an inferred size below the standard one. A replica may then not publish."""
         return not self._replication_factor and quorum.size < DEFAULT_SIZE

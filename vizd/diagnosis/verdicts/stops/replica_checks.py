@@ -78,7 +78,7 @@ class StatusChecks:
     def _find_usual_size(self) -> int:
         sizes = Counter(len(status.replicas) for status in self._cluster.statuses.shards.values())
         [(usual_size, _)] = sizes.most_common(1)
-        return max(usual_size, self._cluster.shards.quorums.usual_size)
+        return max(usual_size, self._cluster.shards.quorums.standard_size)
 
     def voters(self, number: int) -> Voters:
         """Return the replicas of a shard."""

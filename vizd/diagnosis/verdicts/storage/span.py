@@ -102,6 +102,13 @@ class Span(msgspec.Struct, frozen=True, array_like=True, gc=False):
         """Return the span with one more outcome."""
         return msgspec.structs.replace(self, outcomes=(*self.outcomes, outcome))
 
+    def as_of(self, at_ms: int) -> Span:
+        """Return the span as it was known at an instant. If it was running then, that is its last outcome."""
+        outcomes = tuple(outcome for outcome in self.outcomes if outcome.known_ms <= at_ms)
+        if not outcomes or outcomes[-1].end == RUNNING:
+            outcomes += (Outcome(at_ms, RUNNING, at_ms),)
+        return msgspec.structs.replace(self, outcomes=outcomes)
+
     def outcome_at(self, at_ms: int) -> Outcome:
         """Return what was known at an instant. A span that was running lasts until then."""
         for outcome in reversed(self.outcomes):
