@@ -2,8 +2,28 @@
 # They expect the job name norikv-vizd. `promtool check rules docs/alerts.yml` checks them.
 #
 # A failed scrape removes all series of a daemon. That says nothing about a problem, and must not resolve its alert. The
-# rules therefore use the last value within 5 minutes. By then, NorikvVizdDown or NorikvVizdMissing is firing.
+# second group therefore uses the last value within 5 minutes. By then, NorikvVizdDown or NorikvVizdMissing is firing.
 groups:
+  - name: norikv-vizd-pages
+    interval: 5s
+    rules:
+      # The daemon has decided to page, so this rule does not wait. Daemons that share a log raise one alert.
+      # The alert keeps itself until a daemon that has had the page answers without it, or none has answered for an hour.
+      - alert: NorikvVizdPage
+        expr: >-
+          max by (job, cluster, incident, page, severity) (norikv_vizd_page_info)
+          or max by (job, cluster, incident, page, severity) (ALERTS{alertname="NorikvVizdPage"})
+          and on (job, page) last_over_time(norikv_vizd_page_info[1h])
+          unless on (job, page) (last_over_time(norikv_vizd_page_info[1h]) and on (job, instance) norikv_vizd_pages_open)
+        annotations:
+          title: &title '{{ with printf "last_over_time(norikv_vizd_page_info{page=%q}[1h])" $labels.page | query }}{{ first . | label "title" }}{{ end }}'
+          description: '{{ with printf "last_over_time(norikv_vizd_page_info{page=%q}[1h])" $labels.page | query }}{{ first . | label "description" }}{{ end }}'
+          cause: '{{ with printf "last_over_time(norikv_vizd_page_info{page=%q}[1h])" $labels.page | query }}{{ first . | label "cause" }}{{ end }}'
+          nodes: '{{ with printf "last_over_time(norikv_vizd_page_info{page=%q}[1h])" $labels.page | query }}{{ first . | label "nodes" }}{{ end }}'
+          link: '{{ with printf "last_over_time(norikv_vizd_page_info{page=%q}[1h])" $labels.page | query }}{{ first . | label "link" }}{{ end }}'
+          summary: *title
+          runbook: docs/howto/alerts.md#norikvvizdpage
+
   - name: norikv-vizd
     rules:
       - alert: NorikvVizdDown
@@ -103,41 +123,6 @@ groups:
           summary: Only {{ $value }} nodes publish to {{ or $labels.instance "the daemons of a shared log" }}, fewer than within the last hour
           description: A node is down, cannot reach the daemon, or was removed from the cluster. The alert ends by itself after an hour.
           runbook: docs/howto/alerts.md#norikvvizdpublishermissing
-
-      # Shards whose replicas have all left in order are no problem.
-      - alert: NorikvVizdShardsWithoutWrites
-        expr: sum by (job, instance) (last_over_time(norikv_vizd_shards{writes="no", reason!="left"}[5m])) > 0
-        for: 30s
-        labels: {severity: critical}
-        annotations:
-          summary: "Shards that take no writes: {{ $value }}"
-          description: They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.
-          runbook: docs/howto/alerts.md#norikvvizdshardswithoutwrites
-
-      - alert: NorikvVizdShardsAtRisk
-        expr: last_over_time(norikv_vizd_shards_at_risk[5m]) > 0
-        for: 30s
-        labels: {severity: critical}
-        annotations:
-          summary: "Shards that probably take no writes: {{ $value }}"
-          description: The daemon has no proof, but the evidence points to an outage. The built-in page and `vizctl incidents` show it.
-          runbook: docs/howto/alerts.md#norikvvizdshardsatrisk
-
-      # The title is not a label of the alert, because it can change while the incident lasts.
-      # The series of an incident ends with it, so its last value says nothing. While scrapes fail, the alert keeps itself.
-      - alert: NorikvVizdCriticalIncident
-        expr: >-
-          max by (job, instance, id) (norikv_vizd_incident_info{severity="critical"})
-          or max by (job, instance, id) (ALERTS{alertname="NorikvVizdCriticalIncident"})
-          and on (job, instance) (last_over_time(norikv_vizd_build_info[5m]) unless norikv_vizd_build_info)
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: >-
-            {{ range query (printf "norikv_vizd_incident_info{job=%q, instance=%q, id=%q}" $labels.job $labels.instance $labels.id)
-            }}{{ .Labels.title }}{{ else }}The incident {{ $labels.id }} was open at the last successful scrape.{{ end }}
-          description: The cluster has a problem. The built-in page and `vizctl incidents` show what happened and what is affected.
-          runbook: docs/howto/alerts.md#norikvvizdcriticalincident
 
       - alert: NorikvVizdRefusalsSurge
         expr: sum by (job, instance, reason) (rate(norikv_vizd_refusals_total[5m])) > 1

@@ -62,7 +62,7 @@ ALLOWED_PACKAGES = {
                          "diagnosis.verdicts.phrases", "messages", "staleness", "state.silences", "util"),
     "monitoring": ("diagnosis.archive", "events", "messages", "eventlog", "state", "diagnosis.verdicts",
                    "diagnosis.findings", "diagnosis.incidents", "stream", "schema", "ingest", "web", "config",
-                   "coalescer", "staleness", "folds", "util"),
+                   "coalescer", "staleness", "folds", "util", "diagnosis.notify.pages"),
     "client": ("wire", "messages", "events", "access.certificates", "util.printable", "util.process_id",
                "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),

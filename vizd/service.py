@@ -24,7 +24,7 @@ from vizd.daemon.context import Context
 from vizd.daemon.file_limits import SELECT_CLIENTS, raise_file_limit, uses_select
 from vizd.daemon.log_service import LogService, create_folds, open_log
 from vizd.daemon.memory_release import MemoryRelease, find_malloc_trim
-from vizd.daemon.notifications import create_heartbeat, create_notifier
+from vizd.daemon.notifications import create_heartbeat, create_notifier, create_page_service
 from vizd.daemon.parts import create_parts
 from vizd.daemon.ports import create_http, create_ingest, left_by_nodes, log_addresses, own_grpc_target
 from vizd.daemon.process_end import STOP_LIMIT_S
@@ -35,6 +35,7 @@ from vizd.daemon.updates import ClusterUpdates
 from vizd.diagnosis.archive.directory import Directory
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.notify.page_service import PageService
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
 from vizd.eventlog.open_range import OpenRange
 from vizd.eventlog.window_builder import WindowBuilder
@@ -156,6 +157,7 @@ class Vizd(MultiService):
         certificates = context.credentials.certificates
         expiry_warnings = ExpiryWarnings(certificates, reactor, context.wall_ms)
         notifier = create_notifier(context, log.epoch, folds, self._staleness, lambda: self.status.expiries(), memory)
+        pages = create_page_service(context, log.epoch, folds, self._staleness, memory)
         self._present = Present(folds.silences, folds.cluster)
         self._stream = self._create_stream_parts()
         self._staleness.listen(self._show_staleness)
@@ -165,7 +167,7 @@ class Vizd(MultiService):
         archive = create_archive(config, self._stream, folds, lambda: parts)
         self.status: DaemonStatus = self._create_status(expiry_warnings, archive)
         heartbeat = create_heartbeat(context, folds, self._staleness, self.status, notifier)
-        metrics = _create_metrics(config, folds, self.status, notifier, heartbeat)
+        metrics = _create_metrics(config, folds, self.status, pages, notifier, heartbeat)
         stop_questions = self._create_stop_questions(queries)
         parts: DaemonParts = create_parts(
             self._stream, folds, self._present, self.status, metrics, stop_questions.ask, archive, actions
@@ -181,6 +183,7 @@ class Vizd(MultiService):
         services: list[Service | None] = [
             self._storage,
             notifier,
+            pages,
             archive,
             clients,
             BudgetWaker(log, self._stream.conflated_streams, clients.waker.schedule_wake, reactor),
@@ -508,14 +511,19 @@ def _create_coalescer(
 
 
 def _create_metrics(
-    config: Config, folds: Folds, status: DaemonStatus, notifier: Notifier | None, heartbeat: Heartbeat | None
+    config: Config,
+    folds: Folds,
+    status: DaemonStatus,
+    pages: PageService,
+    notifier: Notifier | None,
+    heartbeat: Heartbeat | None,
 ) -> Exposition:
     tally = Tally()
     status.log.listen(tally.count_window)
     folds.insight.listen(tally.count_finding)
     notifications = {} if notifier is None else notifier.counts
     heartbeats = {} if heartbeat is None else heartbeat.counts
-    return Exposition(DaemonCollector(config, status, folds, tally, notifications, heartbeats))
+    return Exposition(DaemonCollector(config, status, folds, tally, pages.current, notifications, heartbeats))
 
 
 def _create_adoption(context: Context) -> Service | None:

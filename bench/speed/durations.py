@@ -46,6 +46,7 @@ LIMITS = {
     "first-data": Limit("until the page shows data", 1.0, "tests.page.test_live.OpeningTests"),
     "first-data-slow": Limit("the same with a round trip of 100 ms", 1.5, "tests.page.test_live.OpeningTests"),
     "notification": Limit("from a node's death to the message about it", 3.0, "tests.diagnosis.notify.test_service"),
+    "alertmanager": Limit("from a page to the receiver of Alertmanager", 45.0, "tests.system.test_alertmanager"),
     "night": Limit("from the opening of a real incident to its message", 3.0, "tests.system.test_night"),
     "notifier-stop": Limit("stopping a daemon whose receiver hangs", 2.0, "tests.diagnosis.notify.test_service"),
     "publisher-close": Limit("closing a publisher whose daemon hangs", 5.0, "tests.client.test_publisher"),

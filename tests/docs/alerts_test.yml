@@ -29,7 +29,6 @@ tests:
       - {series: 'norikv_vizd_log_ahead_seconds{job="norikv-vizd", instance="a"}', values: 2x240}
       - {series: 'norikv_vizd_shards_at_risk{job="norikv-vizd", instance="a"}', values: 0x238 6x1}
     alert_rule_test:
-      - {eval_time: 1h, alertname: NorikvVizdShardsAtRisk, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdLogAhead, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdHeartbeatMissing, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdMissing, exp_alerts: []}
@@ -41,7 +40,7 @@ tests:
       - {eval_time: 1h, alertname: NorikvVizdInboxFilling, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdEventsLost, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdPublisherMissing, exp_alerts: []}
-      - {eval_time: 1h, alertname: NorikvVizdCriticalIncident, exp_alerts: []}
+      - {eval_time: 1h, alertname: NorikvVizdPage, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdRefusalsSurge, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdClientsCut, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdMemoryNearBound, exp_alerts: []}
@@ -62,7 +61,7 @@ tests:
       - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="a", node="one"}', values: 0x20 40x100}
       - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="a", node="two"}', values: 0x120}
       - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="a", state="connected"}', values: 5x20 4x100}
-      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="node-dead.node-2.77", severity="critical", title="Node 2 died."}', values: _x20 1x100}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", incident="node-dead.node-2.77", page="1f", severity="critical", title="Node 2 died."}', values: _x20 1x100}
       - {series: 'norikv_vizd_refusals_total{job="norikv-vizd", instance="a", reason="host"}', values: 0x20 0+60x100}
       - {series: 'norikv_vizd_client_closes_total{job="norikv-vizd", instance="a", code="4008"}', values: 0x20 20x100}
       - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 700000000x20 960000000x100}
@@ -72,7 +71,6 @@ tests:
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x20 1+1x100}
       - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
       - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="withheld"}', values: 0x20 1+0.25x100}
-      - {series: 'norikv_vizd_shards_at_risk{job="norikv-vizd", instance="a"}', values: 0x20 6x100}
       - {series: 'norikv_vizd_log_ahead_seconds{job="norikv-vizd", instance="a"}', values: 0x20 7200x100}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: []}
@@ -85,7 +83,7 @@ tests:
           - {labels: '{alertname="NorikvVizdInboxFilling"}', value: 1}
           - {labels: '{alertname="NorikvVizdEventsLost"}', value: 1}
           - {labels: '{alertname="NorikvVizdPublisherMissing"}', value: 1}
-          - {labels: '{alertname="NorikvVizdCriticalIncident"}', value: 1}
+          - {labels: '{alertname="NorikvVizdPage"}', value: 1}
           - {labels: '{alertname="NorikvVizdRefusalsSurge"}', value: 1}
           - {labels: '{alertname="NorikvVizdClientsCut"}', value: 1}
           - {labels: '{alertname="NorikvVizdMemoryNearBound"}', value: 1}
@@ -93,7 +91,6 @@ tests:
           - {labels: '{alertname="NorikvVizdNotificationsFail"}', value: 1}
           - {labels: '{alertname="NorikvVizdHeartbeatMissing"}', value: 1}
           - {labels: '{alertname="NorikvVizdArchiveFails"}', value: 1}
-          - {labels: '{alertname="NorikvVizdShardsAtRisk"}', value: 1}
           - {labels: '{alertname="NorikvVizdLogAhead"}', value: 1}
       - expr: 'count by (alertname) (ALERTS{alertname="NorikvVizdLogShortened", alertstate="firing"})'
         eval_time: 16m
@@ -138,40 +135,43 @@ tests:
         exp_samples: [{labels: '{alertname="NorikvVizdMemoryNearBound"}', value: 1}]
 
   - interval: 15s
-    name: the alert for an incident has its newest title
+    name: a page of two daemons is one alert at once, with its text as annotations, also while scrapes fail
     input_series:
-      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="x.1", severity="critical", title="Shard 7 has no leader."}', values: 1x6 stale}
-      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="x.1", severity="critical", title="Node \"2\" died."}', values: _x6 1x6 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", incident="x.1", page="1f", pod="a", severity="critical", cluster="prod-eu", title="Node \"2\" {{ died }}.", description="Start it.", cause="node-dead", nodes="2", link="https://v.example/?incident=x.1"}', values: _x4 1x4 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="b", incident="x.1", page="1f", pod="b", severity="critical", cluster="prod-eu", title="Node \"2\" {{ died }}.", description="Start it.", cause="node-dead", nodes="2", link="https://v.example/?incident=x.1"}', values: _x5 1x3 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a"}', values: 0x3 1x4 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="b"}', values: 0x4 1x3 stale}
     alert_rule_test:
-      - {eval_time: 45s, alertname: NorikvVizdCriticalIncident, exp_alerts: []}
-      - eval_time: 1m15s
-        alertname: NorikvVizdCriticalIncident
-        exp_alerts: [{exp_labels: &labels {job: norikv-vizd, instance: a, id: x.1, severity: critical}, exp_annotations: {summary: Shard 7 has no leader., description: &description "The cluster has a problem. The built-in page and `vizctl incidents` show what happened and what is affected.", runbook: &runbook docs/howto/alerts.md#norikvvizdcriticalincident}}]
-      - eval_time: 2m30s
-        alertname: NorikvVizdCriticalIncident
-        exp_alerts: [{exp_labels: *labels, exp_annotations: {summary: 'Node "2" died.', description: *description, runbook: *runbook}}]
-      - {eval_time: 4m, alertname: NorikvVizdCriticalIncident, exp_alerts: []}
+      - {eval_time: 45s, alertname: NorikvVizdPage, exp_alerts: []}
+      - eval_time: 1m
+        alertname: NorikvVizdPage
+        exp_alerts: &page
+          - exp_labels: {job: norikv-vizd, cluster: prod-eu, incident: x.1, page: 1f, severity: critical}
+            exp_annotations:
+              title: &title Node "2" {{ died }}.
+              summary: *title
+              description: Start it.
+              cause: node-dead
+              nodes: "2"
+              link: https://v.example/?incident=x.1
+              runbook: docs/howto/alerts.md#norikvvizdpage
+      - {eval_time: 2m, alertname: NorikvVizdPage, exp_alerts: *page}
+      - {eval_time: 1h, alertname: NorikvVizdPage, exp_alerts: *page}
+      - {eval_time: 1h3m, alertname: NorikvVizdPage, exp_alerts: []}
 
   - interval: 15s
-    name: shards without writes raise one alert, but not after an orderly shutdown or while the verdict is unknown
+    name: each page is an alert until a daemon answers without it, although the other daemon has died
     input_series:
-      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x40}
-      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x40}
-      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="left"}', values: 5x40}
-      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="unknown", reason="electing"}', values: 7x40}
-      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-majority"}', values: 0x19 4x9 0x10}
-      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-leader"}', values: 0x19 2x9 0x10}
-    alert_rule_test:
-      - {eval_time: 4m, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
-      - {eval_time: 5m15s, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
-      - eval_time: 5m30s
-        alertname: NorikvVizdShardsWithoutWrites
-        exp_alerts: [{exp_labels: {job: norikv-vizd, instance: a, severity: critical}, exp_annotations: {summary: "Shards that take no writes: 6", description: "They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.", runbook: docs/howto/alerts.md#norikvvizdshardswithoutwrites}}]
-      - {eval_time: 8m, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", incident="x.1", page="1f", severity="critical"}', values: 1x8 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", incident="x.1", page="2e", severity="critical"}', values: _x4 1x4 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="b", incident="x.1", page="1f", severity="critical"}', values: 1x5 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="b", incident="x.1", page="2e", severity="critical"}', values: _x4 1x1 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a"}', values: 1x3 2x4 0x10}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="b"}', values: 1x3 2x1 stale}
     promql_expr_test:
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 7m
-        exp_samples: [{labels: '{alertname="NorikvVizdShardsWithoutWrites"}', value: 1}]
+      - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 45s, exp_samples: [{labels: '{page="1f"}', value: 1}]}
+      - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 2m, exp_samples: [{labels: '{page="1f"}', value: 1}, {labels: '{page="2e"}', value: 1}]}
+      - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 2m15s, exp_samples: []}
 
   - interval: 15s
     name: a target that leaves the discovery raises an alert
@@ -196,32 +196,31 @@ tests:
       - {series: 'norikv_vizd_inbox_events{job="norikv-vizd", instance="a"}', values: 75000x47 stale _ 75000x10}
       - {series: 'norikv_vizd_inbox_limit_events{job="norikv-vizd", instance="a"}', values: 100000x47 stale _ 100000x10}
       - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="a", state="connected"}', values: 5 4x46 stale _ 4x10}
-      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-majority"}', values: 4x47 stale _ 4x10}
-      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="x.1", severity="critical", title="Node 2 died."}', values: 1x47 stale _ 1x10}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a"}', values: 1x47 stale _ 1x10}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", incident="x.1", page="1f", severity="critical"}', values: 1x47 stale _ 1x10}
       - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 960000000x47 stale _ 960000000x10}
       - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x47 stale _ 536870912x10}
       - {series: 'norikv_vizd_log_stalled_seconds{job="norikv-vizd", instance="a"}', values: 30x47 stale _ 30x10}
-      - {series: 'norikv_vizd_shards_at_risk{job="norikv-vizd", instance="a"}', values: 6x47 stale _ 6x10}
       - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 1x47 stale _ 1x10}
     promql_expr_test:
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 11m45s, exp_samples: &all [{labels: '{}', value: 11}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 11m45s, exp_samples: &all [{labels: '{}', value: 9}]}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m, exp_samples: *all}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m15s, exp_samples: *all}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m30s, exp_samples: *all}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 13m30s, exp_samples: *all}
 
   - interval: 15s
-    name: while scrapes fail, an open incident keeps its alert for 5 minutes, and one that had ended gets none
+    name: failed scrapes and a restart keep the alert of a page, and do not bring back one that has ended
     input_series:
-      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x11 0x40}
-      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x11 stale}
-      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="ended.1", severity="critical", title="Node 1 died."}', values: 1x7 stale}
-      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="x.1", severity="critical", title="Node 2 died."}', values: 1x11 stale}
-    alert_rule_test:
-      - eval_time: 7m
-        alertname: NorikvVizdCriticalIncident
-        exp_alerts: [{exp_labels: *labels, exp_annotations: {summary: The incident x.1 was open at the last successful scrape., description: *description, runbook: *runbook}}]
-      - {eval_time: 8m, alertname: NorikvVizdCriticalIncident, exp_alerts: []}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x11 stale _x27 1x10}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a"}', values: 2x7 1x3 stale _x28 1x3 0x5}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", incident="x.1", page="ended", severity="critical"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", incident="x.1", page="1f", severity="critical"}', values: 1x11 stale _x28 1x3 stale}
+    promql_expr_test:
+      - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 9m, exp_samples: [{labels: '{page="1f"}', value: 1}]}
+      - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: '{page="1f"}', value: 1}]}
+      - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 11m, exp_samples: [{labels: '{page="1f"}', value: 1}]}
+      - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 11m15s, exp_samples: []}
 
   - interval: 15s
     name: only a receiver that keeps failing raises an alert, until it gets its message

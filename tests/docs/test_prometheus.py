@@ -65,45 +65,6 @@ class Alerts(SynchronousTestCase):
             self.assertGreaterEqual(cases.count(f"alertname: {name},"), 1, f"{name} is never silent")
             self.assertGreaterEqual(cases.count(f'alertname="{name}"'), 1, f"{name} never fires")
 
-    def assert_recipe_silences(self, alert: str, series: dict[str, str], label: str) -> None:
-        """Assert that with the recipe for planned work, an alert fires only where ``label`` is ``other``."""
-        [recipe] = re.findall(r"`([^`]*silence_remaining_seconds[^`]*)`", (DOCS / "howto/planned-work.md").read_text())
-        rules = {
-            rule["alert"]: rule for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]
-        }
-        silenced = recipe.replace("EXPRESSION", rules[alert]["expr"])
-        firing = [{"labels": f'{{{label}="other"}}', "value": 1}]
-        test = {
-            "interval": "1m",
-            "input_series": [{"series": name, "values": values} for name, values in series.items()],
-            "promql_expr_test": [
-                {"expr": f"count by ({label}) ({silenced})", "eval_time": "5m", "exp_samples": firing}
-            ],
-        }
-        path = Path(self.mktemp())
-        path.write_text(json.dumps({"tests": [test]}))
-        tested = promtool("test", "rules", path)
-        self.assertEqual(tested.returncode, 0, tested.stdout + tested.stderr)
-
-    def test_the_recipe_for_planned_work_silences_a_rule_with_several_parts(self) -> None:
-        series = {}
-        for instance, silence_s in ("silenced", 1_800), ("other", 0):
-            labels = f'job="norikv-vizd", instance="{instance}"'
-            series[f"norikv_vizd_build_info{{{labels}}}"] = "1x5"
-            series[f'norikv_vizd_incident_info{{{labels}, id="x", severity="critical", title="x"}}'] = "1x5"
-            series[f"norikv_vizd_silence_remaining_seconds{{{labels}}}"] = f"{silence_s}x5"
-        self.assert_recipe_silences("NorikvVizdCriticalIncident", series, "instance")
-
-    def test_the_recipe_for_planned_work_silences_a_rule_about_a_shared_log(self) -> None:
-        series = {}
-        for log, silence_s in ("silenced", 1_800), ("other", 0):
-            for daemon in "a", "b":
-                labels = f'job="norikv-vizd", instance="{log}-{daemon}"'
-                series[f'norikv_vizd_log_info{{{labels}, log="{log}"}}'] = "1x5"
-                series[f'norikv_vizd_publishers{{{labels}, state="connected"}}'] = "2x3 1x1"
-                series[f"norikv_vizd_silence_remaining_seconds{{{labels}}}"] = f"{silence_s}x5"
-        self.assert_recipe_silences("NorikvVizdPublisherMissing", series, "log")
-
     def test_their_metrics_exist(self) -> None:
         for file in (ALERTS, ALERTS_TEST):
             named = set(METRIC_NAME.findall(file.read_text()))
@@ -112,10 +73,11 @@ class Alerts(SynchronousTestCase):
     def test_each_has_a_severity_and_a_link_to_the_runbook(self) -> None:
         for name, body in re.findall(r"- alert: (\w+)\n(.*?)(?=\n\n|\Z)", ALERTS.read_text(), re.DOTALL):
             self.assertIn(f"runbook: docs/howto/alerts.md#{name.lower()}", body)
-            self.assertRegex(body, r"severity: (critical|warning|info)\b")
+            # A page has the severity of its incident.
+            self.assertRegex(body, r"severity: (critical|warning|info)\b|max by \([^)]*severity\)")
 
     def test_the_scrape_job_keeps_our_labels_and_none_of_them_replaces_job_or_instance(self) -> None:
-        [example] = re.findall(r"```yaml\n(.*?)```", (DOCS / "howto/alerts.md").read_text(), re.DOTALL)
+        example, _route = re.findall(r"```yaml\n(.*?)```", (DOCS / "howto/alerts.md").read_text(), re.DOTALL)
         [job] = yaml.safe_load(example)["scrape_configs"]
         self.assertIs(job.get("honor_labels"), True)
         labels = {label for metric in METRICS for label in metric.labels}

@@ -19,6 +19,7 @@ from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
 from vizd.config.options import Config
 from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.notify.pages import Page
 from vizd.eventlog.marks import CLOSED, PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
@@ -70,7 +71,11 @@ class CollectorTests(SynchronousTestCase):
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
         sent = {("1", "Slack", "sent"): 1}
-        collector = DaemonCollector(config, status, folds, self.tally, notifications=sent, heartbeats={"sent": 1})
+        page = Page("x.1", "critical", "prod", "2 died.", "Start it.", "node-dead", (2,), "https://v.example", at_ms=0)
+        pages = {"norikv-vizd-1f": page}
+        collector = DaemonCollector(
+            config, status, folds, self.tally, lambda: pages, notifications=sent, heartbeats={"sent": 1}
+        )
         self.exposition = Exposition(collector)
 
     def scrape(self) -> Scrape:

@@ -23,6 +23,8 @@ PACKAGES = {
     "mount": "mount",
     "nginx": "nginx-light",
     "openssl": "openssl",
+    "prometheus": "prometheus",
+    "prometheus-alertmanager": "prometheus-alertmanager",
     "promtool": "prometheus",
     "redis-cli": "redis-tools",
     "redis-server": "redis-server",

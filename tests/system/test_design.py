@@ -33,8 +33,9 @@ class DesignTests(SynchronousTestCase):
         self.assertEqual(design["root"], "vizd", "the application of the twistd plugin")
         self.assertEqual(
             design["services"],
-            ["log", "sessions", "budget waker", "coalescer", "staleness", "memory release", "ingest", "http"],
-        )
+            ["log", "pages", "sessions", "budget waker", "coalescer", "staleness", "memory release", "ingest", "http",
+             "stop questions"],
+        )  # fmt: skip
         self.assertIn("twisted.web.server.Site", design["on_reactor"])
         self.assertIn("autobahn.twisted.websocket.WebSocketServerProtocol", design["on_reactor"])
         self.assertEqual(design["loop_intervals"], [0.07], "a running LoopingCall has appended the window")

@@ -1,4 +1,4 @@
-"""Connects a daemon to the services that alert its operators: the notifier and the heartbeat.
+"""Connects a daemon to the services that alert its operators: the notifier, the pages and the heartbeat.
 
 This module decides where the notifier records what it has sent, and when the heartbeat is withheld.
 """
@@ -14,6 +14,11 @@ import msgspec
 from vizd import __version__
 from vizd.config.options import Config
 from vizd.daemon.context import Context
+from vizd.diagnosis.notify.basis import Basis
+from vizd.diagnosis.notify.dispatcher import Clocks
+from vizd.diagnosis.notify.inputs import Settings
+from vizd.diagnosis.notify.page_service import PageService
+from vizd.diagnosis.notify.stores import FileStore, Memory, RedisStore
 from vizd.folds import Folds
 from vizd.monitoring.health import DaemonStatus
 from vizd.staleness import StalenessMonitor
@@ -24,10 +29,10 @@ from vizd.util.reactor_interfaces import IThreadedReactor
 if TYPE_CHECKING:
     from vizd.diagnosis.notify.heartbeat import Heartbeat
     from vizd.diagnosis.notify.service import Notifier
-    from vizd.diagnosis.notify.stores import Memory
 
-__all__ = ["create_heartbeat", "create_memory", "create_notifier"]
+__all__ = ["create_heartbeat", "create_memory", "create_notifier", "create_page_service"]
 
+_PAGES_KEY = "{norikv-vizd}:pages"
 _FOLD_FAILURE_MS = 60_000
 """After an error in a fold, the heartbeat is withheld for this time. An error that keeps recurring thus stops it."""
 
@@ -37,8 +42,6 @@ def create_memory(config: Config, reactor: IThreadedReactor) -> Memory:
 
     It sends its own alarms while Redis is down. So only a file can tell the next process that they are open.
     """
-    from vizd.diagnosis.notify.stores import FileStore, Memory
-
     directory = config.default_data_dir
     if directory is None or not config.notify_file:
         return Memory()
@@ -67,11 +70,8 @@ def create_notifier(
     config = context.config
     if not config.notify_file:
         return None
-    from vizd.diagnosis.notify.basis import Basis
-    from vizd.diagnosis.notify.inputs import Settings
     from vizd.diagnosis.notify.receivers_file import join_receivers
     from vizd.diagnosis.notify.service import Notifier
-    from vizd.diagnosis.notify.stores import FileStore, Memory, RedisStore
 
     memory = memory or Memory()
     # What has been sent is remembered where the log is. The problems of one daemon are never shared.
@@ -84,13 +84,7 @@ def create_notifier(
         store = FileStore(config.data_dir / "notifications.json", context.reactor)
         stale_store = FileStore(config.data_dir / "notifications-stale.json", context.reactor)
         certificate_store = FileStore(config.data_dir / "notifications-certificate.json", context.reactor)
-    settings = Settings(
-        severity=config.notify_severity,
-        repeat_s=config.notify_repeat_hours * 3_600,
-        cluster_name=config.cluster_name,
-        public_url=config.public_url,
-        basis=None if folds.lacks_state else Basis(log=log_epoch.hex(), rules=_digest_of_rules(folds)),
-    )
+    settings = _create_settings(config, log_epoch, folds)
     files = context.credentials.receivers_files
     return Notifier(
         settings,
@@ -104,6 +98,37 @@ def create_notifier(
         reactor=context.reactor,
         monotonic=context.monotonic,
         wall_ms=context.wall_ms,
+    )
+
+
+def create_page_service(
+    context: Context, log_epoch: bytes, folds: Folds, staleness: StalenessMonitor, memory: Memory | None
+) -> PageService:
+    """Return the service that keeps the pages for Prometheus. The arguments are those of ``create_notifier``."""
+    config = context.config
+    memory = memory or Memory()
+    store = memory.pages
+    if context.shared is not None:
+        own_memory = Memory(origin=memory.origin, incidents=memory.pages)
+        store = RedisStore(context.shared.log.command_connection, own_memory, _PAGES_KEY)
+    elif config.data_dir is not None:
+        store = FileStore(config.data_dir / "notifications-prometheus.json", context.reactor)
+    return PageService(
+        _create_settings(config, log_epoch, folds),
+        folds,
+        staleness=lambda: staleness.current,
+        store=store,
+        clocks=Clocks(context.reactor, context.monotonic, context.wall_ms),
+    )
+
+
+def _create_settings(config: Config, log_epoch: bytes, folds: Folds) -> Settings:
+    return Settings(
+        severity=config.notify_severity,
+        repeat_s=config.notify_repeat_hours * 3_600,
+        cluster_name=config.cluster_name,
+        public_url=config.public_url,
+        basis=None if folds.lacks_state else Basis(log=log_epoch.hex(), rules=_digest_of_rules(folds)),
     )
 
 

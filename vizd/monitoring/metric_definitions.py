@@ -161,6 +161,16 @@ INCIDENT_INFO = _gauge(
     " the newest.",
     labels=("id", "severity", "title"),
 )
+PAGES = _gauge(
+    "pages_open",
+    "Series of `norikv_vizd_page_info`. It is missing after a start, until the daemon has read its earlier pages.",
+)
+PAGE_INFO = _gauge(
+    "page_info",
+    "Always 1. There is a series for each page of an open incident, after silences; see docs/howto/alerts.md. Its"
+    " labels never change, and those without a value are left out.",
+    labels=("cluster", "incident", "page", "severity", "title", "description", "cause", "nodes", "link"),
+)
 SILENCE = _gauge("silence_remaining_seconds", "Time until the silence for the whole cluster ends; 0 without one.")
 NODE_SILENCE = _gauge(
     "node_silence_remaining_seconds",

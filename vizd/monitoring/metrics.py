@@ -11,7 +11,7 @@ with 1. The series of a refusal reason appears only with its first refusal: the 
 
 import math
 import platform
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from prometheus_client import exposition
@@ -22,6 +22,7 @@ from prometheus_client.registry import Collector, CollectorRegistry
 
 from vizd import __version__
 from vizd.config.options import Config
+from vizd.diagnosis.notify.pages import Page
 from vizd.eventlog.interfaces import as_stalling
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
@@ -30,6 +31,7 @@ from vizd.monitoring import metric_definitions as defined
 from vizd.monitoring.cluster_metrics import ClusterCollector
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metric_families import Family, histogram_series, series_by_label, series_by_labels, single_series
+from vizd.monitoring.page_metrics import page_metrics
 from vizd.monitoring.tally import Tally
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.traffic import SentCounts
@@ -51,6 +53,7 @@ CLOSE_CODES = (1000, 1001, 1002, 1003, 1005, 1006, 1007, 1008, 1009, 1011, 1013,
 class DaemonCollector(Collector):
     """The collector of one daemon. It must be called in the reactor thread.
 
+    :ivar pages: returns the argument of ``page_metrics``.
     :ivar notifications: the counts of the notifier, by the labels of their metric. The notifier updates them.
     :ivar heartbeats: the same for ``--heartbeat-url``.
     """
@@ -59,6 +62,7 @@ class DaemonCollector(Collector):
     status: DaemonStatus
     folds: Folds
     tally: Tally
+    pages: Callable[[], Mapping[str, Page] | None]
     notifications: Mapping[tuple[str, ...], float] = field(default_factory=dict)
     heartbeats: Mapping[str, float] = field(default_factory=dict)
 
@@ -74,6 +78,7 @@ class DaemonCollector(Collector):
         yield single_series(defined.STALE, self.status.present.stale is not None)
         cluster = ClusterCollector(self.status.log, self.folds, self.status.present, self.tally)
         yield from cluster.collect()
+        yield from page_metrics(self.pages())
         yield from cluster.silence_metrics()
         yield series_by_labels(defined.NOTIFICATIONS, self.notifications)
         yield series_by_label(defined.HEARTBEATS, self.heartbeats)

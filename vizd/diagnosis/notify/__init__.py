@@ -20,7 +20,8 @@ These modules send the messages.
   ``state_v1`` and ``state_v2`` convert the records of earlier releases.
 - ``receivers`` and ``plugins`` send one message with Apprise.
 - ``receivers_file`` reads their URLs. ``receivers_line`` splits a line of it, and ``line_checks`` finds its mistakes.
-- ``attempt`` and ``connection_errors`` find out why a message has failed.
+- ``attempt`` and ``connection_errors`` find out why a message has failed, and ``outcome`` holds the result.
+- ``page_service`` runs another dispatcher, whose messages become the ``pages`` that Prometheus scrapes.
 
 Three more modules report problems of the daemon itself: ``stale_alarm``, ``certificate_alarm`` and ``heartbeat``.
 The two alarms build on ``local_alarm``.
