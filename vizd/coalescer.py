@@ -33,6 +33,8 @@ TICKS_BEFORE_SLEEP = 4
 """Ticks without messages before the loop sleeps. To wake it costs more than a few ticks."""
 ROUNDING_S = 1e-9
 """Rounding errors can make a tick early by this much. It must not count as the end of the previous window."""
+_MAX_OFFERED = 1_000
+"""So many records wait while the log accepts no windows. That is half a day of retries to one receiver."""
 _BUCKETS_S = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 """The longest duration in each bucket: from that of a usual tick to one that makes the daemon unhealthy."""
 
@@ -265,6 +267,13 @@ class Coalescer(Service):
         if self._call_from_thread is not None:
             # Not at once: waking appends a window, and the caller may be a listener of the log.
             self._call_from_thread(self._wake)
+
+    def offer(self, record: Carried) -> bool:
+        """As ``submit``, unless too much waits already. Return whether the record was taken."""
+        if len(self._requests) >= _MAX_OFFERED:
+            return False
+        self.submit(record)
+        return True
 
     def withdraw(self, request: Carried) -> bool:
         """Take back a request of ``submit``. Return false if it is in a window already."""

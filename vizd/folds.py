@@ -13,6 +13,7 @@ import msgspec
 from twisted.logger import Logger
 
 from vizd.diagnosis.availability.fold import Availability
+from vizd.diagnosis.deliveries.fold import DELIVERIES_PART, Deliveries
 from vizd.diagnosis.engines.fold import STORAGE_PART, Storage
 from vizd.diagnosis.findings.fold import Insight
 from vizd.diagnosis.findings.rules.shard_writes import ShardWithoutLeader
@@ -61,6 +62,7 @@ PART_RETENTION_MS: Mapping[str, int | None] = {
     SILENCES_PART: 0,
     _AVAILABILITY: 0,
     STORAGE_PART: 0,
+    DELIVERIES_PART: 0,
     **timeline_keyframe.RECORD_PARTS,
 }
 """How long the log keeps each part of a keyframe.
@@ -115,6 +117,7 @@ class Folds:
     :ivar availability: when all shards took writes.
     :ivar publishers: which events of each publisher are stored, for one that reconnects after a restart.
     :ivar silences: the silences of operators.
+    :ivar deliveries: what has become of the notifications.
     :ivar failed_ms: the end of the last window that a fold could not process; ``None``: there was none.
     :ivar lacks_state: the folds have started in the middle of the log, without its state or its verdicts.
     """
@@ -140,6 +143,7 @@ class Folds:
         self.incidents = Incidents(self.cluster, self.insight, self.silences, settings.incident_end_ms)
         self.availability = Availability(self.cluster.time, self.cluster.statuses, self.incidents)
         self.publishers = StoredPublishers()
+        self.deliveries = Deliveries(self.incidents)
 
     def _is_member(self, node: int) -> bool:
         return node in self.cluster.members
@@ -166,6 +170,7 @@ class Folds:
             self.incidents,
             self.availability,
             self.publishers,
+            self.deliveries,
         )
 
     @property
@@ -179,6 +184,7 @@ class Folds:
             self.incidents,
             self.silences,
             self.availability.record,
+            self.deliveries,
         )
 
     def fold(self, window: Window, oldest_ms: int | None) -> None:
@@ -263,6 +269,7 @@ class Folds:
             SILENCES_PART: self.silences.keyframe(),
             _AVAILABILITY: self.availability.keyframe(),
             STORAGE_PART: self.storage.keyframe(),
+            DELIVERIES_PART: self.deliveries.keyframe(),
             **self.timeline.keyframe(whole=whole),
         }
         return _logging_errors((part, piece) for part, pieces in pieces_by_part.items() for piece in pieces)
@@ -295,7 +302,7 @@ class Folds:
         :param position: the position of the keyframe.
         :param newest: returns the pieces of a part; they raise ``ValueError`` if they cannot be read. The keyframe of
             an older daemon may not have all parts. Then there are no pieces. For the incidents, the silences, the
-            availability and the storage, ``newest`` may raise ``LookupError`` instead.
+            availability, the storage and the deliveries, ``newest`` may raise ``LookupError`` instead.
         :param history: returns the pieces of a part for each keyframe up to this one that is still kept, the oldest
             first.
         """
@@ -310,6 +317,7 @@ class Folds:
         try_part(SILENCES_PART, lambda: self._restore_silences(newest, position))
         try_part(_AVAILABILITY, lambda: self.availability.restore(_optional_part(newest, _AVAILABILITY)))
         try_part(STORAGE_PART, lambda: self.storage.restore(_optional_part(newest, STORAGE_PART), position.end_ms or 0))
+        try_part(DELIVERIES_PART, lambda: self.deliveries.restore(_optional_part(newest, DELIVERIES_PART)))
         for part in timeline_keyframe.RECORD_PARTS:
             for pieces in history(part):
                 try_part(part, partial(self.timeline.restore_history, part, pieces))

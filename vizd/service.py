@@ -156,7 +156,10 @@ class Vizd(MultiService):
         )
         certificates = context.credentials.certificates
         expiry_warnings = ExpiryWarnings(certificates, reactor, context.wall_ms)
-        notifier = create_notifier(context, log.epoch, folds, self._staleness, lambda: self.status.expiries(), memory)
+        notifier = create_notifier(
+            context, log.epoch, folds, self._staleness, lambda: self.status.expiries(), memory, self._coalescer.offer
+        )
+        self._notifier = notifier
         pages = create_page_service(context, log.epoch, folds, self._staleness, memory)
         self._present = Present(folds.silences, folds.cluster)
         self._stream = self._create_stream_parts()
@@ -280,6 +283,7 @@ class Vizd(MultiService):
             admission=self._stream.admission,
             archive=archive,
             file_problems=context.credentials.file_problems,
+            failing_receivers=lambda: self._storage.folds.deliveries.failures.warnings(context.wall_ms()),
             expiries=expiry_warnings.expiries,
             insight=self._storage.folds.insight,
             monotonic=context.monotonic,
@@ -449,6 +453,9 @@ class Vizd(MultiService):
         if self._watch is not None:
             await maybeDeferred(self._watch.stopService)
         await self._ingest.stop_reading()
+        # Before the last ticks, which store what it has sent.
+        if self._notifier is not None:
+            await self._notifier.stopService()
 
         # From here on the ticks are made by hand. A long time without a window then does not mean "stale".
         self._staleness.stopService()

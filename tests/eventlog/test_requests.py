@@ -5,8 +5,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.actions import begin, end
 from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.deliveries import Delivery, Roster
 from vizd.eventlog.disguised_marks import requests_of
-from vizd.eventlog.disk.rows import decode_block, decode_header, encode_row
+from vizd.eventlog.disk.rows import decode_block, decode_header, encode_row, to_plain_window
 from vizd.eventlog.marks import PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry, pack_draft
 from vizd.eventlog.redis.ownership import without_nodes
@@ -55,6 +56,13 @@ class FormatTests(SynchronousTestCase):
         row = encode_row(Block.from_windows(START, windows, FacetTable()))
         block = decode_block(decode_header(row.seq, row.head), row.rest, row.whole, "whole")
         self.assertEqual([block.requests_of(0), block.requests_of(1)], [(), REQUESTS])
+
+    def test_a_row_on_disk_has_the_records_of_the_notifier_apart_from_the_requests(self) -> None:
+        records = (Roster(()), Delivery(5, "key", "line 1 (JSON)", (), "sent"))
+        window = Window(1, 0, "here", draft(requests=records + REQUESTS), 0)
+        row = encode_row(Block.from_windows(START, [window], FacetTable()))
+        read = to_plain_window(decode_block(decode_header(row.seq, row.head), row.rest, row.whole, "whole"))
+        self.assertEqual((read.requests, read.deliveries), (REQUESTS, records))
 
     def test_a_row_without_requests_has_only_the_two_items_that_are_quick_to_read(self) -> None:
         row = encode_row(Block.from_windows(START, [Window(1, 0, "here", draft(), 0)], FacetTable()))

@@ -19,6 +19,7 @@ from vizd.diagnosis.notify.dispatcher import Clocks
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.page_service import PageService
 from vizd.diagnosis.notify.stores import FileStore, Memory, RedisStore
+from vizd.eventlog.deliveries import NotifierRecord, Roster
 from vizd.folds import Folds
 from vizd.monitoring.health import DaemonStatus
 from vizd.staleness import StalenessMonitor
@@ -62,13 +63,18 @@ def create_notifier(
     staleness: StalenessMonitor,
     expiries: Callable[[], Sequence[Expiry]],
     memory: Memory | None,
+    offer: Callable[[NotifierRecord], bool],
 ) -> Notifier | None:
     """Return the service that sends messages about incidents; ``None`` if there are no receivers.
 
     :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
+    :param offer: queues a record for the log.
     """
     config = context.config
     if not config.notify_file:
+        # The log may list those of an earlier start. In a shared log, they may be those of another daemon.
+        if context.shared is None and folds.deliveries.failures.receivers:
+            offer(Roster(()))
         return None
     from vizd.diagnosis.notify.receivers_file import join_receivers
     from vizd.diagnosis.notify.service import Notifier
@@ -95,6 +101,7 @@ def create_notifier(
         stale_store=stale_store,
         expiries=expiries,
         certificate_store=certificate_store,
+        offer=offer,
         reactor=context.reactor,
         monotonic=context.monotonic,
         wall_ms=context.wall_ms,
@@ -145,12 +152,16 @@ def create_heartbeat(
         return None
     from vizd.diagnosis.notify.heartbeat import Heartbeat
 
-    problem = partial(_find_problem, folds, staleness, status, notifier)
+    problem = partial(_find_problem, folds, staleness, status, notifier, context.wall_ms)
     return Heartbeat(context.config.heartbeat_url, problem, context.reactor, context.monotonic)
 
 
 def _find_problem(
-    folds: Folds, staleness: StalenessMonitor, status: DaemonStatus, notifier: Notifier | None
+    folds: Folds,
+    staleness: StalenessMonitor,
+    status: DaemonStatus,
+    notifier: Notifier | None,
+    wall_ms: Callable[[], int],
 ) -> str | None:
     """Return why the daemon can't store, judge or notify, as a clause; ``None`` if it can."""
     if staleness.current is not None:
@@ -164,6 +175,8 @@ def _find_problem(
     now_ms = status.log.head.end_ms or 0
     if failed_ms is not None and now_ms - failed_ms < _FOLD_FAILURE_MS:
         return "an error has kept the daemon from judging some events"
+    if folds.deliveries.failures.has_no_pager_rung(wall_ms(), folds.incidents.open_id_of):
+        return "no pager accepts the page about an open incident"
     if notifier is not None:
         return notifier.problem()
     return None

@@ -23,8 +23,9 @@ from typing import Protocol
 
 import msgspec
 
+from vizd.eventlog.deliveries import NotifierRecord
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.requests import OperatorRequest, decode_requests, encode_requests
+from vizd.eventlog.requests import OperatorRequest, decode_carried, decode_requests, encode_requests
 from vizd.eventlog.window import Position, Window, WindowContents, kind_mask_of, known_counts, type_mask
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kind_mask_of_types, kinds_of_types
@@ -449,7 +450,8 @@ class Block(BlockHeader):
         packed_marks = compress(_encode_marks([window.marks for window in windows]))
         facet_indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
         events = PackedEvents.pack([window.chunks for window in windows], facet_indexes)
-        requests = {index: encode_requests(window.requests) for index, window in enumerate(windows) if window.requests}
+        carried = ((*window.requests, *window.deliveries) for window in windows)
+        requests = {index: encode_requests(each) for index, each in enumerate(carried) if each}
         requests_bytes = sum(map(len, chain.from_iterable(requests.values())))
         packed_bytes = len(packed_marks) + requests_bytes + events.memory_bytes
 
@@ -502,6 +504,10 @@ class Block(BlockHeader):
     def requests_of(self, index: int) -> tuple[OperatorRequest, ...]:
         """Return the requests of the window with this index."""
         return decode_requests(self.requests.get(index, ()))
+
+    def deliveries_of(self, index: int) -> tuple[NotifierRecord, ...]:
+        """Return the notifier's records in the window with this index. They are stored among its requests."""
+        return tuple(each for each in decode_carried(self.requests.get(index, ())) if isinstance(each, NotifierRecord))
 
 
 @lru_cache(maxsize=2)

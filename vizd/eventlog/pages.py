@@ -95,6 +95,8 @@ class SealedWindow(Window):
                 self.marks = tuple(self._block.marks_of(self._index))
             case "requests":
                 self.requests = self._block.requests_of(self._index)
+            case "deliveries":
+                self.deliveries = self._block.deliveries_of(self._index)
             case "roll_calls":
                 self.roll_calls = ()
             case _:

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 import msgspec
 
+from vizd.eventlog.deliveries import NotifierRecord
 from vizd.eventlog.marks import FORGOTTEN, PublisherId, PublisherMark
 from vizd.eventlog.roll_calls import Heard, RollCall
 
@@ -115,7 +116,7 @@ class ForgetNode(_Request, frozen=True, kw_only=True, tag="forget-node"):
 
 OperatorRequest = BeginSilence | EndSilences | Acknowledge | WithdrawAcknowledgement | ForgetNode
 
-Carried = OperatorRequest | RollCall | Heard
+Carried = OperatorRequest | RollCall | Heard | NotifierRecord
 """What a window carries in the place of the requests."""
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -134,7 +135,7 @@ def encode_requests(requests: Iterable[Carried]) -> list[bytes]:
 
 def decode_requests(encoded: Iterable[bytes]) -> tuple[OperatorRequest, ...]:
     """Return the requests of operators from a result of ``encode_requests``."""
-    return tuple(each for each in decode_carried(encoded) if not isinstance(each, RollCall | Heard))
+    return tuple(each for each in decode_carried(encoded) if isinstance(each, OperatorRequest))
 
 
 def decode_carried(encoded: Iterable[bytes]) -> tuple[Carried, ...]:

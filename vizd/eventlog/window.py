@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Protocol
 
+from vizd.eventlog.deliveries import NotifierRecord
 from vizd.eventlog.marks import PublisherMark, limit_marks, marks_of_kept_events
 from vizd.eventlog.requests import Carried, OperatorRequest
 from vizd.eventlog.roll_calls import Heard, RollCall
@@ -211,6 +212,7 @@ class Window:
         readers select events by this column, without a loop in Python.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar requests: those of operators, in order of arrival. They apply after the events.
+    :ivar deliveries: the records of the notifier.
     :ivar roll_calls: only a new window has these; one that is read from a block has none.
     :ivar counts: the number of events of each type, in the order of the catalogue.
     :ivar types: the types that occur. With this, ``kind_mask``, ``nodes`` and ``shards``, a window is its own
@@ -225,6 +227,7 @@ class Window:
         "_joined",
         "_joined_sizes",
         "counts",
+        "deliveries",
         "end_ms",
         "facets",
         "fragments",
@@ -260,9 +263,12 @@ class Window:
         self.marks = tuple(draft.marks)
         self.requests: tuple[OperatorRequest, ...] = ()
         self.roll_calls: tuple[RollCall | Heard, ...] = ()
+        self.deliveries: tuple[NotifierRecord, ...] = ()
         for carried in draft.requests:
             if isinstance(carried, RollCall | Heard):
                 self.roll_calls += (carried,)
+            elif isinstance(carried, NotifierRecord):
+                self.deliveries += (carried,)
             else:
                 self.requests += (carried,)
         self._joined: bytes | None = None
@@ -275,7 +281,7 @@ class Window:
             sum(map(len, draft.fragments))
             + len(draft.fragments) * _FRAGMENT_OVERHEAD_BYTES
             + len(set(draft.facets)) * _FACET_BYTES
-            + (len(self.marks) + len(self.requests)) * _MARK_BYTES
+            + (len(self.marks) + len(self.requests) + len(self.deliveries)) * _MARK_BYTES
             + _WINDOW_OVERHEAD_BYTES
         )
 

@@ -75,6 +75,7 @@ class DaemonStatus:
     :ivar log_time: compares the time of the log with the clock; ``None``: they are not compared.
     :ivar expiries: returns when the daemon's certificates expire.
     :ivar file_problems: returns what is wrong with the files of tokens, certificates and receivers.
+    :ivar failing_receivers: returns a clause about each receiver of notifications that fails.
     """
 
     log: ILog
@@ -96,6 +97,7 @@ class DaemonStatus:
     log_time: LogTimeCheck | None = None
     expiries: Callable[[], Sequence[Expiry]] = tuple
     file_problems: Callable[[], Sequence[str]] = tuple
+    failing_receivers: Callable[[], Sequence[str]] = tuple
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
@@ -131,6 +133,7 @@ class DaemonStatus:
         problems = [self.log_time.problem if self.log_time else None, self.log.warning]
         problems += [expiry.problem for expiry in self.expiries() if not expiry.blocks_nodes]
         problems += self.file_problems()
+        problems += self.failing_receivers()
         problems.append(self.present.token_warning)
         return [problem for problem in problems if problem]
 

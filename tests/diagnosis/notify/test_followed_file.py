@@ -40,6 +40,7 @@ class FileTests(SynchronousTestCase):
             stale_store=MemoryStore(),
             expiries=lambda: [expiry_in(days=self.days_left)],
             certificate_store=MemoryStore(),
+            offer=lambda _: True,
             reactor=self.clock,
             monotonic=self.clock.seconds,
             wall_ms=lambda: START_MS + round(self.clock.seconds() * 1_000),

@@ -48,6 +48,7 @@ class MailTests(SynchronousTestCase):
             stale_store=MemoryStore(),
             expiries=list,
             certificate_store=MemoryStore(),
+            offer=lambda _: True,
             reactor=self.clock,
             monotonic=self.clock.seconds,
             wall_ms=lambda: START_MS + round(self.clock.seconds() * 1_000),

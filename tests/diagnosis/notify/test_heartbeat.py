@@ -58,6 +58,21 @@ class HeartbeatTests(SynchronousTestCase):
         self.clock.run(60)
         self.assertEqual(self.heartbeat.counts, {"sent": 1, "failed": 1, "withheld": 0})
 
+    def test_post_is_tried_at_once_after_404_or_405_and_kept(self) -> None:
+        self.monitor.get_status = 405
+        self.heartbeat.startService()
+        self.clock.run(60)
+        self.assertEqual((len(self.monitor.gets), len(self.monitor.posts), self.heartbeat.counts["sent"]), (1, 2, 2))
+
+    def test_post_is_not_kept_if_it_fails_too(self) -> None:
+        self.monitor.status = 404
+        self.heartbeat.startService()
+        self.clock.run(1)
+        self.monitor.status = 200
+        self.clock.run(60)
+        self.assertEqual((len(self.monitor.gets), len(self.monitor.posts)), (2, 1))
+        self.assertEqual(self.heartbeat.counts, {"sent": 1, "failed": 1, "withheld": 0})
+
     def test_a_refusal_with_status_200_is_a_failure(self) -> None:
         self.monitor.page = b"OK (not found)"
         self.heartbeat.startService()

@@ -91,6 +91,7 @@ class NotifierTests(SynchronousTestCase):
             stale_store=self.stale_store,
             expiries=lambda: [expiry_in(days=self.days_left)],
             certificate_store=self.certificate_store,
+            offer=lambda _: True,
             reactor=self.clock,
             monotonic=self.clock.seconds,
             wall_ms=lambda: START_MS + round(self.clock.seconds() * 1_000),

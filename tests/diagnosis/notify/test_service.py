@@ -17,9 +17,16 @@ from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
 
 DIED = "prod-eu: CRITICAL: db-2 died."
 ENDED = "prod-eu: ENDED: db-2 died."
+GOALERT_KEY = "00000000-0000-4000-8000-000000000000"
 SHORT_WAITS = """
 from vizd.diagnosis.notify import dispatcher, stale_alarm
 dispatcher._CATCH_UP_S, stale_alarm._OPENS_AFTER_MS, stale_alarm._ENDS_AFTER_MS = 0.1, 0, 0
+"""
+QUICK_FAILURES = """
+from vizd.diagnosis.deliveries import failures
+from vizd.diagnosis.notify import dispatcher, failure_reporter, heartbeat, transport
+failures._FAILING_AFTER_MS, failures._PAGE_OVERDUE_MS, transport.SEND_TIMEOUT_S = 500, 500, 1
+dispatcher._REPORTS_AFTER_S, heartbeat.INTERVAL_S = 0.5, 1
 """
 QUICK_RELOAD = """
 from vizd.access import reloader
@@ -99,6 +106,43 @@ class NotifierTests(SharedCase):
         self.assertEqual(hanging.titles(2), [DIED, DIED])
         self.revive_node(second)
         self.assertEqual(good.titles(2), [DIED, ENDED])
+
+    def with_failing_pagers(self, chat: Webhook) -> list[str]:
+        """Return the options for a chat, for pagers that answer 401, 503 and nothing, and for a heartbeat."""
+        options = self.options(chat)
+        pagers = [f"goalert://127.0.0.1:{self.webhook(each).port}/{GOALERT_KEY}" for each in (401, 503, None)]
+        Path(options[0].partition("=")[2]).write_text("\n".join([chat.url, *pagers]))
+        return [*options, f"--heartbeat-url=http://127.0.0.1:{self.webhook().port}/"]
+
+    def check_failing_pagers(self, daemon: Daemon) -> None:
+        daemon.wait_for("withheld: no pager accepts the page")
+        daemon.wait_for_stats(lambda _: len(daemon.get("/health")[1].get("warnings", ())) == 3)
+        warnings = daemon.get("/health")[1]["warnings"]
+        for warning, reason in zip(warnings, ("2 .*status 401", "3 .*status 503", "4 .*answer"), strict=True):
+            self.assertRegex(warning, rf"^notifications to line {reason}")
+        self.assertNotIn(GOALERT_KEY, str(warnings))
+
+    def test_failing_pagers_are_a_warning_that_survives_a_restart(self) -> None:
+        chat = self.webhook()
+        options = [*self.with_failing_pagers(chat), f"--data-dir={Path(self.mktemp()).absolute()}"]
+        first = self.alone(*options, prelude=QUICK_FAILURES)
+        self.kill_node(first)
+        self.check_failing_pagers(first)
+        self.assertRegex(chat.titles(2)[1], r"^prod-eu: WARNING: Notifications to line . \(GoAlert\) fail.$")
+        first.wait_for(r"status 401 \(page, incident node-")
+        self.assertEqual(first.end(), 0)
+        self.check_failing_pagers(self.alone(*options, prelude=QUICK_FAILURES))
+
+    def test_all_daemons_of_a_redis_know_the_failing_pagers(self) -> None:
+        self.redis()
+        chat = self.webhook()
+        options = self.with_failing_pagers(chat)
+        sender = self.daemon(*options, prelude=QUICK_FAILURES)
+        without_file = self.daemon("--cluster-name=prod-eu", options[-1], prelude=QUICK_FAILURES)
+        self.kill_node(sender)
+        for daemon in sender, without_file:
+            self.check_failing_pagers(daemon)
+        self.assertIn("(GoAlert) fail.", chat.titles(2)[1])
 
     def test_the_daemon_follows_its_file_and_keeps_the_last_good_one(self) -> None:
         old, new = self.webhook(), self.webhook()

@@ -13,7 +13,7 @@ from tests.support.folds.windows import Windows, mark
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherMark
-from vizd.eventlog.requests import OperatorRequest
+from vizd.eventlog.requests import Carried
 from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
 
@@ -109,8 +109,8 @@ class ScriptedCluster:
         marks = [*marks, *(self.mark(node, events=count, **fields) for node, count in runs)]
         self._fold(self._made.make(self.now_ms, [each for _, each in events], marks, _WINDOW_MS))
 
-    def request(self, *requests: OperatorRequest) -> None:
-        """Fold a window with these requests of operators."""
+    def request(self, *requests: Carried) -> None:
+        """Fold a window with these requests of operators, or records of the notifier."""
         self._fold(self._made.make(self.now_ms, length_ms=_WINDOW_MS, requests=requests))
 
     def _fold(self, window: Window) -> None:

@@ -23,7 +23,7 @@ class ServedCluster(ScriptedCluster):
     def _fold(self, window: Window) -> None:
         length_ms = window.end_ms - window.start_ms
         content = window.facets, window.fragments, window.marks
-        self.log.append(WindowDraft(window.start_ms, length_ms, *content, requests=window.requests))
+        self.log.append(WindowDraft(window.start_ms, length_ms, *content, requests=window.requests + window.deliveries))
 
     def fail(self, dice: random.Random) -> int:
         """Let two nodes die or be cut off, and return an instant of that. Afterwards, all shards have a new leader."""

@@ -18,11 +18,13 @@ from tests.support.stories.outcome import Confirmation, Outcome, Stop
 from tests.support.stories.receivers import CHAT, PAGER, Receivers
 from tests.support.stories.story import REMINDER_S, DaemonFault, Kind, Span, Story
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
+from vizd.diagnosis.notify.failure_reporter import FailureReporter
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.service import TICK_S
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.diagnosis.notify.stores import MemoryStore
+from vizd.eventlog.deliveries import NotifierRecord
 from vizd.events.catalogue import EventClass
 from vizd.sim.model.encoded import EncodedEvent, decode_event
 from vizd.sim.scenarios.probes import report_probes_and_counters
@@ -171,9 +173,15 @@ class Player(Simulation):
             transport=self._transport,
             clocks=Clocks(Clock(), monotonic=lambda: self._now_s, wall_ms=lambda: self.now_ms),
             on_start=lambda _: None,
+            offer=self._offer,
+            reporter=FailureReporter(Settings(), self.folds.deliveries, self._offer, lambda: self.now_ms),
         )
         self.incidents.listen(lambda incident, _: dispatcher.observe(incident))
         return dispatcher
+
+    def _offer(self, record: NotifierRecord) -> bool:
+        self.submit(record)
+        return True
 
     def _schedule_downtimes(self) -> None:
         started_s = 0.0

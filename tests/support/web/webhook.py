@@ -17,6 +17,7 @@ class Webhook:
 
     :ivar status: that of its answers; ``None``: it does not answer until it is closed.
     :ivar headers: those of its answers to a POST.
+    :ivar get_status: replaces ``status`` for a GET.
     :ivar page: the body of its answers to a GET.
     :ivar gets: the path of each GET.
     :ivar url: for a file of receivers.
@@ -25,6 +26,7 @@ class Webhook:
     def __init__(self, status: int | None = 200, tls: ssl.SSLContext | None = None) -> None:
         self.status = status
         self.headers: dict[str, str] = {}
+        self.get_status: int | None = None
         self.page = b"OK"
         self.gets: list[str] = []
         self.posts: list[dict[str, Any]] = []
@@ -33,7 +35,9 @@ class Webhook:
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
-                post, status = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), webhook.status
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                is_json = "json" in self.headers.get("Content-Type", "") or body.startswith(b"{")
+                post, status = json.loads(body) if is_json else {}, webhook.status
                 with webhook._changed:
                     webhook.posts.append(post)
                     webhook._changed.notify_all()
@@ -48,7 +52,7 @@ class Webhook:
 
             def do_GET(self) -> None:
                 webhook.gets.append(self.path)
-                self.send_response(webhook.status or 200)
+                self.send_response(webhook.get_status or webhook.status or 200)
                 self.end_headers()
                 self.wfile.write(webhook.page)
 

@@ -16,6 +16,8 @@ These modules send the messages.
 
 - ``service`` is the Twisted service. ``dispatcher`` runs a schedule for it, with the incidents of ``sources``.
 - ``transport`` takes the messages of the dispatchers, and counts the results.
+- ``recorder`` puts the results into the log, where ``vizd.diagnosis.deliveries`` reads them.
+  ``failure_reporter`` tells the other receivers when one fails.
 - ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
   ``state_v1`` and ``state_v2`` convert the records of earlier releases.
 - ``receivers`` and ``plugins`` send one message with Apprise.

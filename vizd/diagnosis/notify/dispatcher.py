@@ -17,11 +17,14 @@ from twisted.internet.interfaces import IReactorTime
 from twisted.logger import Logger
 
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.notify.failure_reporter import FailureReporter
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.outcome import HAND_OVER_FAILURES, Attempt
+from vizd.diagnosis.notify.recorder import Offer, Recorder, Result
 from vizd.diagnosis.notify.schedules import Schedules, Subscriber
 from vizd.diagnosis.notify.stores import Store, StoreUnavailable
+from vizd.eventlog.deliveries import Reported
 
 __all__ = ["Clocks", "Dispatcher", "Source", "Transport"]
 
@@ -36,6 +39,8 @@ _HAND_OVER_S = 2
 """At the stop, the store gets this further time to save the state and to release the lease."""
 _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
+_REPORTS_AFTER_S = 2
+"""A daemon that takes over has this time to read what the former sender has said about failing receivers."""
 
 
 class Source(Protocol):
@@ -84,6 +89,7 @@ class _Term:
     :ivar number: the store has given it.
     :ivar offset_s: the schedule's time is the monotonic clock plus this. So it does not jump with the wall clock.
     :ivar caught_up_at_s: when this daemon counts as having read the log; ``None`` after that.
+    :ivar began_s: on the monotonic clock.
     :ivar failures: the number of failures since the last success in this term, by the key of a receiver.
     """
 
@@ -91,6 +97,7 @@ class _Term:
     schedules: Schedules
     offset_s: float
     caught_up_at_s: float | None
+    began_s: float
     failures: Counter[str] = field(default_factory=Counter)
 
 
@@ -111,10 +118,14 @@ class Dispatcher[R: Subscriber]:
         transport: Transport[R],
         clocks: Clocks,
         on_start: Callable[[Schedules], object],
+        offer: Offer = lambda _: True,
+        reporter: FailureReporter | None = None,
     ) -> None:
         """
         :param receivers: returns the present ones.
         :param on_start: called with the loaded schedules when this daemon becomes the sender.
+        :param offer: takes the record of each message; by default, none is kept.
+        :param reporter: has further messages, which only the sender may send.
         """
         self.is_failing = False
         self.ticked_s: float | None = None
@@ -127,6 +138,10 @@ class Dispatcher[R: Subscriber]:
         self._transport = transport
         self._clocks = clocks
         self._on_start = on_start
+        self._recorder = Recorder(offer, clocks.wall_ms)
+        self._reporter = reporter
+        self._reports: list[Deferred[None]] = []
+        """The deliveries of the reporter's messages; at most one of each receiver has not ended."""
         self._term: _Term | None = None
         self._last_warning = ""
         """The text that ``_warn_once`` has logged last. A successful save clears it."""
@@ -217,6 +232,9 @@ class Dispatcher[R: Subscriber]:
         for receiver in self._receivers:
             self._serve(term, receiver)
         self._start_saving()
+        # While the log stores nothing, it can't say what has been reported.
+        if self._reporter is not None and not situation.caveat:
+            self._report_failures(self._reporter, term, situation)
 
     def _serve(self, term: _Term, receiver: R) -> None:
         """Report the incidents that were given up for a receiver, and start to send what is due for it."""
@@ -227,6 +245,29 @@ class Dispatcher[R: Subscriber]:
         message = schedule.take(receiver.key)
         if message is not None:
             self._deliveries[receiver.key] = _start(self._deliver(term, receiver, message))
+        self._recorder.record_holds(receiver, schedule.find_holds(receiver.key))
+
+    def _report_failures(self, reporter: FailureReporter, term: _Term, situation: Situation) -> None:
+        """Start to send what is due about failing receivers."""
+        now_s = self._clocks.monotonic()
+        reporter.announce(self._receivers, now_s)
+        self._reports = [report for report in self._reports if not report.called]
+        if now_s - term.began_s < _REPORTS_AFTER_S:
+            return
+        for receiver in self._receivers:
+            due = None if self._is_sending_to(receiver.key) else reporter.take(receiver, now_s, situation)
+            if due is not None:
+                self._reports.append(_start(self._deliver_report(reporter, receiver, *due)))
+
+    async def _deliver_report(
+        self, reporter: FailureReporter, receiver: R, message: Message, reported: Reported
+    ) -> None:
+        started_ms = self._clocks.wall_ms()
+        attempt = await self._attempt(receiver, message)
+        if attempt.error is None:
+            self._transport.report_sent(receiver)
+        result = Result(attempt, started_ms, reaches_nobody=not attempt.has_arrived)
+        reporter.finish(receiver, message, reported, result, self._clocks.monotonic())
 
     async def _offer_lease_if_failing(self) -> None:
         """Let another daemon take over until the next tick, if a receiver keeps failing here."""
@@ -234,7 +275,7 @@ class Dispatcher[R: Subscriber]:
         if term is None or max(term.failures.values(), default=0) < HAND_OVER_FAILURES:
             return
         # The other daemon would repeat a message whose result is not stored yet.
-        is_sending = any(map(self._is_sending_to, self._deliveries))
+        is_sending = not all(each.called for each in (*self._deliveries.values(), *self._reports))
         is_stored = not term.schedules.has_changed and not self._save_lock.locked
         if is_stored and not is_sending:
             await self._release()
@@ -255,6 +296,7 @@ class Dispatcher[R: Subscriber]:
                 schedules=schedules,
                 offset_s=schedules.now_s - now_s,
                 caught_up_at_s=now_s + _CATCH_UP_S,
+                began_s=now_s,
             )
             self.is_failing = schedules.is_failing
             self._on_start(schedules)
@@ -287,12 +329,8 @@ class Dispatcher[R: Subscriber]:
         # More saves wait only if the store hangs. Then a further one would only delay this message, and take memory.
         if len(self._save_lock.waiting) < len(self._receivers):
             await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
-        try:
-            attempt = await self._transport.send(receiver, message)
-        except Exception:
-            # The schedule needs a result. Until it has one, the receiver gets no further message.
-            _logger.failure("a notification has failed")
-            attempt = Attempt("an unexpected error")
+        started_ms = self._clocks.wall_ms()
+        attempt = await self._attempt(receiver, message)
         schedule = term.schedules.of(receiver.key)
         # If only a piece of a split message has arrived, each further attempt would repeat that piece.
         is_sent = attempt.has_arrived and not attempt.accepted
@@ -314,6 +352,16 @@ class Dispatcher[R: Subscriber]:
             # A daemon that takes over has to keep the pause before the next attempt.
             schedule.has_changed = True
         self._start_saving()
+        result = Result(attempt, started_ms, schedule.reaches_nobody(receiver.key))
+        self._recorder.record_attempt(receiver, message, result)
+
+    async def _attempt(self, receiver: R, message: Message) -> Attempt:
+        try:
+            return await self._transport.send(receiver, message)
+        except Exception:
+            # The caller needs a result. Until it has one, the receiver gets no further message.
+            _logger.failure("a notification has failed")
+            return Attempt("an unexpected error")
 
     async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:
         """Wait until a job is done or a time has passed. The job is not cancelled then."""
@@ -354,7 +402,7 @@ class Dispatcher[R: Subscriber]:
     async def stop(self) -> None:
         """Store what has been sent, and let another daemon send. Answers are awaited only for ``_STOP_S``."""
         self._is_stopped = True
-        await self._wait_for(DeferredList(list(self._deliveries.values())), _STOP_S)
+        await self._wait_for(DeferredList([*self._deliveries.values(), *self._reports]), _STOP_S)
         await self._wait_for(_start(self._hand_over()), _HAND_OVER_S)
 
     async def _hand_over(self) -> None:

@@ -8,6 +8,7 @@ from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.stake import level_of
+from vizd.state.silences import Silence
 
 __all__ = ["Settings", "Situation"]
 
@@ -47,6 +48,7 @@ class Situation:
     :ivar log_seq: the newest window of the log that the daemon has read.
     :ivar pause_ms: when the daemon's last pause began and ended, by the time of the log.
     :ivar has_just_resumed: the daemon has started so recently that nodes may not have reconnected yet.
+    :ivar silences: those that ``silenced`` is made from.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
     :ivar is_in_doubt: there is no evidence that all is well, so the end of an incident is not sent as a ``success``.
     :ivar open_elsewhere: the severity of each open incident of the daemon's other dispatcher. It has one for the
@@ -63,9 +65,16 @@ class Situation:
     pause_ms: tuple[int, int] = (0, 0)
     has_just_resumed: bool = False
     silenced: Silenced = field(default_factory=Silenced)
+    silences: Sequence[Silence] = ()
     caveat: str = ""
     is_in_doubt: bool = False
     open_elsewhere: Collection[str] = ()
+
+    def name_silences(self, nodes: Collection[int]) -> str:
+        """Return the silences for the cluster, or else for any of some nodes, with their owners; or nothing."""
+        of_cluster = [silence for silence in self.silences if not silence.nodes]
+        covering = of_cluster or [silence for silence in self.silences if not set(nodes).isdisjoint(silence.nodes)]
+        return ", ".join(f"the silence {each.id}" + (f" of {each.by}" if each.by else "") for each in covering)
 
     def count_open_elsewhere(self, least_severity: str) -> int:
         """Return how many incidents of ``open_elsewhere`` have this severity or a higher one."""

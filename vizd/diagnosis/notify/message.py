@@ -10,8 +10,10 @@ from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.routing import link_of, routing_of
 from vizd.diagnosis.notify.stake import ENDED, level_of, severity_of
 from vizd.diagnosis.verdicts.phrases import inflected
+from vizd.eventlog.deliveries import Subject
+from vizd.messages.notifications import PAGE
 
-__all__ = ["MAX_MESSAGE_CHARACTERS", "Message", "News", "compose", "sample_message", "shortened"]
+__all__ = ["MAX_MESSAGE_CHARACTERS", "Hold", "Message", "News", "compose", "sample_message", "shortened", "subject_of"]
 
 _Kind = Literal["failure", "warning", "info", "success"]
 _KINDS_BY_LEVEL: Mapping[int, _Kind] = {level_of("critical"): "failure", level_of("warning"): "warning"}
@@ -66,6 +68,7 @@ class Message(NamedTuple):
     :ivar audience: the recipients of the receiver's URL that it is for.
     :ivar incident_id: of the incident that it describes; ``None`` if the body names none.
     :ivar link: to that incident; or ``None``.
+    :ivar subjects: what it says about each of its incidents, for the history.
     """
 
     title: str
@@ -78,11 +81,30 @@ class Message(NamedTuple):
     audience: Audience = EVERYONE
     incident_id: str | None = None
     link: str | None = None
+    subjects: tuple[Subject, ...] = ()
 
     @property
     def body(self) -> str:
         """All that follows the title."""
         return self.text + _footer(self.incident_id, self.link)
+
+
+class Hold(NamedTuple):
+    """A message that is due, and waits for a silence or a quota."""
+
+    subject: Subject
+    reason: str
+
+
+def subject_of(notice: Notice, news: News, cluster_name: str | None, *, names_ids: bool) -> Subject:
+    """Return what a message says about an incident. The arguments are as for ``compose``."""
+    if news.is_bad:
+        kind = PAGE
+    elif news is News.END and notice.is_lost:
+        kind = "unknown"
+    else:
+        kind = news.name.lower()
+    return Subject(notice.incident_id if names_ids else None, _title(notice, news, cluster_name), kind)
 
 
 def compose(
@@ -111,11 +133,7 @@ def compose(
     first, *others = due
     first_news = news[first.id]
 
-    title = _headline(first, first_news)
-    if cluster_name:
-        title = f"{cluster_name}: {title}"
-    title = _shortened(_plain(title), _MAX_TITLE_CHARACTERS)
-
+    title = _title(first, first_news, cluster_name)
     about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and first.has_ended_with_loss else ""
     change = _change(first, first_news, is_loss_disproved)
     text_lines = " ".join(first.lines)
@@ -145,6 +163,7 @@ def compose(
         routing=routing_of(due, cluster_name, public_url),
         incident_id=incident_id,
         link=link,
+        subjects=tuple(subject_of(notice, news[notice.id], cluster_name, names_ids=names_ids) for notice in due),
     )
 
 
@@ -194,6 +213,13 @@ def _footer(incident_id: str | None, link: str | None) -> str:
 
 def _default_news(notice: Notice) -> News:
     return News.END if notice.level == ENDED else News.NEW
+
+
+def _title(notice: Notice, news: News, cluster_name: str | None) -> str:
+    title = _headline(notice, news)
+    if cluster_name:
+        title = f"{cluster_name}: {title}"
+    return _shortened(_plain(title), _MAX_TITLE_CHARACTERS)
 
 
 def _headline(notice: Notice, news: News) -> str:

@@ -8,17 +8,22 @@ becomes one message.
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from vizd.diagnosis.incidents.response.faults import GROWTH
 from vizd.diagnosis.notify.alerts import create_alerts
 from vizd.diagnosis.notify.focus import focused
 from vizd.diagnosis.notify.inputs import Settings, Situation
-from vizd.diagnosis.notify.message import Message, News, compose
+from vizd.diagnosis.notify.message import Hold, Message, News, compose, subject_of
 from vizd.diagnosis.notify.notice import Knowledge, Notice
 from vizd.diagnosis.notify.pace import Pace, Urgency
 from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, level_of
 from vizd.diagnosis.notify.state import Addressee
+from vizd.messages.notifications import PAGE
 
 __all__ = ["Outbox", "has_reached"]
+
+_OVER_QUOTA = "the quota of messages to this receiver"
 
 
 def has_reached(notice: Notice, severity: str) -> bool:
@@ -104,6 +109,8 @@ class Outbox:
         self._is_outage_counted = is_outage_counted
         self._on_change = on_change
         self._has_pager = has_pager
+        self._over_quota: list[tuple[Notice, News]] = []
+        """What the last ``take`` has found due, and could not send for lack of quota."""
 
     def _knowledge(self, notice: Notice) -> Knowledge:
         return notice.known_by(self._key)
@@ -150,8 +157,22 @@ class Outbox:
 
     def take(self, now_s: float, situation: Situation) -> Message | None:
         """Return what to send now; or ``None``. After a message, call ``finish`` before the next ``take``."""
+        self._over_quota = []
         message = self._take_news(now_s, situation) or self._take_closing(now_s, situation)
         return message or self._take_acknowledgement(now_s, situation)
+
+    def find_holds(self, situation: Situation) -> list[Hold]:
+        """Return the messages that wait for a silence or a quota. Call it after ``take``."""
+        waiting = [(notice, news, _OVER_QUOTA) for notice, news in self._over_quota]
+        for notice in self._notices.values() if situation.silences else ():
+            knowledge = self._knowledge(notice)
+            is_open = notice.level != ENDED and self._concerns(notice)
+            has_news = notice.stake.is_beyond(knowledge.confirmed) and not knowledge.is_sending
+            # A problem that was over in time stays muted after its silence.
+            if is_open and has_news and knowledge.is_muted and (silences := situation.name_silences(notice.nodes)):
+                waiting.append((notice, News.NEW, silences))
+        cluster_name, names_ids = self._settings.cluster_name, self._settings.names_ids
+        return [Hold(subject_of(notice, news, cluster_name, names_ids=names_ids), why) for notice, news, why in waiting]
 
     def finish(self, message: Message, now_s: float, *, is_sent: bool, retry_after_s: float) -> None:
         """Process the result of the message of ``take``.
@@ -187,6 +208,8 @@ class Outbox:
         all_due = [due for due in all_due if due.has_unknown_loss == first.has_unknown_loss]
         has_bad_news = any(due.notice.stake.is_beyond(due.knowledge.attempted) for due in all_due)
         if not self._pace.try_acquire(now_s, first.urgency, has_bad_news=has_bad_news):
+            if self._pace.may_request(now_s):
+                self._over_quota = [(due.notice, due.news) for due in all_due]
             return None
 
         # A retry keeps its key, unless it has gained news: the first attempt may have arrived.
@@ -198,7 +221,8 @@ class Outbox:
         news = {due.notice.id: due.news for due in all_due}
         message = self._compose(notices, situation, news)._replace(alert=alert)
         if first.is_missed_loss:
-            return message._replace(kind="failure", closes_alert=False, is_update=False)
+            subjects = tuple(replace(subject, kind=PAGE) for subject in message.subjects)
+            return message._replace(kind="failure", closes_alert=False, is_update=False, subjects=subjects)
         return message
 
     def _as_worded(self, due: _Due, situation: Situation) -> Notice:
@@ -303,6 +327,8 @@ class Outbox:
             if knowledge.confirmed == NOTHING or knowledge.is_muted or notice.level == ENDED:
                 continue
             if not self._pace.try_acquire_acknowledgement(now_s):
+                if self._pace.may_request(now_s):
+                    self._over_quota.append((notice, News.ACKNOWLEDGED))
                 return None
             knowledge.acknowledging_ms = acknowledgement.at_ms
             return self._compose([notice], situation, {notice.id: News.ACKNOWLEDGED})
@@ -316,4 +342,7 @@ class Outbox:
         if found is None:
             return None
         notice, alert = found
-        return self._compose([notice], situation)._replace(alert=alert, closes_alert=True)
+        message = self._compose([notice], situation)
+        # If an open incident has more alerts than it needs, closing one tells nobody anything about it.
+        subjects = message.subjects if notice.level == ENDED else ()
+        return message._replace(alert=alert, closes_alert=True, subjects=subjects)

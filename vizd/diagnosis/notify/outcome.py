@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from vizd.diagnosis.notify.audience import NO_REFUSAL, Refusal
+from vizd.diagnosis.notify.pace import MAX_RETRY_AFTER_S
 
 __all__ = ["HAND_OVER_FAILURES", "Attempt"]
 
@@ -33,3 +34,8 @@ class Attempt:
     def has_arrived(self) -> bool:
         """Whether at least one recipient has accepted the message."""
         return self.error is None or self.is_partly_sent
+
+    @property
+    def pause_s(self) -> float:
+        """The part of ``retry_after_s`` that the daemon keeps to."""
+        return min(self.retry_after_s, MAX_RETRY_AFTER_S)

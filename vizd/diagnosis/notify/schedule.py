@@ -18,7 +18,7 @@ from vizd.diagnosis.incidents.response.known import MAX_HOLD_MS, Circumstances, 
 from vizd.diagnosis.notify.audience import NO_REFUSAL, Refusal
 from vizd.diagnosis.notify.groups import RecipientGroups
 from vizd.diagnosis.notify.inputs import Settings, Situation
-from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.message import Hold, Message
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.outbox import Outbox
 from vizd.diagnosis.notify.stake import ENDED, level_of
@@ -398,6 +398,11 @@ class Schedule:
     def take(self, receiver_key: str) -> Message | None:
         """Return what to send to a receiver now; or ``None``. Until ``finish`` is called, nothing more is due."""
         return self._groups[receiver_key].take(self.now_s, self._situation)
+
+    def find_holds(self, receiver_key: str) -> list[Hold]:
+        """Return the messages to a receiver that wait for a silence or a quota. Call it after ``take``."""
+        outboxes = self._groups[receiver_key].outboxes.values()
+        return [hold for outbox in outboxes for hold in outbox.find_holds(self._situation)]
 
     def finish(
         self,

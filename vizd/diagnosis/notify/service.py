@@ -7,14 +7,16 @@ from functools import partial
 from typing import Any
 
 from twisted.application.service import Service
-from twisted.internet.defer import Deferred, DeferredList, ensureDeferred
+from twisted.internet.defer import Deferred, DeferredList, ensureDeferred, succeed
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.diagnosis.notify.certificate_alarm import CertificateAlarm
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
+from vizd.diagnosis.notify.failure_reporter import FailureReporter
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.receivers import Receiver
+from vizd.diagnosis.notify.recorder import Offer
 from vizd.diagnosis.notify.sources import CertificateSource, LogSource, ReportedFolds, StalenessSource, resume_alarm
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.diagnosis.notify.stores import Store
@@ -55,6 +57,7 @@ class Notifier(Service):
         stale_store: Store,
         expiries: Callable[[], Sequence[Expiry]],
         certificate_store: Store,
+        offer: Offer,
         reactor: IThreadedReactor,
         monotonic: Callable[[], float],
         wall_ms: Callable[[], int],
@@ -62,6 +65,7 @@ class Notifier(Service):
         """
         :param receivers: returns the present ones.
         :param stale_store: for the messages about the staleness. It must not depend on the log.
+        :param offer: takes the record of each message.
         """
         self._read_receivers = receivers
         self._receivers = receivers()
@@ -79,6 +83,8 @@ class Notifier(Service):
             transport=transport,
             clocks=self._clocks,
             on_start=lambda _: _report_start(self._receivers),
+            offer=offer,
+            reporter=FailureReporter(settings, folds.deliveries, offer, wall_ms),
         )
         # The other messages have no link and no id, because the log has no such incident.
         local_settings = replace(settings, public_url=None, names_ids=False, basis=None)
@@ -90,6 +96,7 @@ class Notifier(Service):
             transport=transport,
             clocks=self._clocks,
             on_start=partial(resume_alarm, alarm),
+            offer=offer,
         )
         certificate_alarm = CertificateAlarm(socket.gethostname())
         certificate_dispatcher = Dispatcher(
@@ -102,6 +109,7 @@ class Notifier(Service):
             transport=transport,
             clocks=self._clocks,
             on_start=partial(resume_alarm, certificate_alarm),
+            offer=offer,
         )
         self._outage_dispatchers = (log_dispatcher, stale_dispatcher)
         self._dispatchers = (*self._outage_dispatchers, certificate_dispatcher)
@@ -127,6 +135,9 @@ class Notifier(Service):
 
     def stopService(self) -> Deferred[Any]:
         """Store what has been sent. A receiver that does not answer delays this only for a moment."""
+        # A drain stops this service before the others.
+        if not self.running:
+            return succeed(None)
         super().stopService()
         for loop in self._loops:
             if loop.running:

@@ -7,6 +7,7 @@ says that all is well while one is open. A certificate does not count: its warni
 from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
+from vizd.diagnosis.deliveries.fold import Deliveries
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.incidents.response.silenced import Silenced
@@ -33,6 +34,9 @@ class ReportedFolds(Protocol):
 
     @property
     def silences(self) -> Silences: ...
+
+    @property
+    def deliveries(self) -> Deliveries: ...
 
 
 class LogSource:
@@ -65,6 +69,7 @@ class LogSource:
             log_ms=cluster.time.now_ms,
             log_seq=cluster.time.position.seq,
             silenced=Silenced.by(silences),
+            silences=silences,
             pause_ms=(cluster.time.paused_ms, cluster.time.listening_ms),
             has_just_resumed=cluster.has_just_resumed,
             caveat=caveat,
@@ -105,6 +110,7 @@ class StalenessSource:
         silences = _current_silences(self._folds, self._staleness())
         return Situation(
             silenced=Silenced.by(silences),
+            silences=silences,
             is_in_doubt=not is_all_well,
             open_elsewhere=[incident.severity for incident in incidents.newest_open()],
         )
@@ -137,7 +143,7 @@ class CertificateSource:
     def situation(self) -> Situation:
         silences = _current_silences(self._folds, self._staleness())
         # A renewal says nothing about the cluster, so it is never a ``success``.
-        return Situation(silenced=Silenced.by(silences), is_in_doubt=True)
+        return Situation(silenced=Silenced.by(silences), silences=silences, is_in_doubt=True)
 
 
 def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedules: Schedules) -> None:

@@ -24,6 +24,8 @@ SEND_TIMEOUT_S = 30
 """Apprise limits each step. This limit is for a receiver that sends its answer byte by byte."""
 _LATE_SUCCESS_S = 2 * MAX_RETRY_S
 """A delivery that succeeds after its timeout counts for a retry within this time. Later, an equal message is new."""
+_MAX_LOGGED_INCIDENTS = 20
+"""A log line names at most so many incidents of one message."""
 
 _Result = Literal["sent", "failed", "dropped"]
 
@@ -92,14 +94,14 @@ class ThreadTransport:
                 return Attempt("it has been removed")
             attempt = self._result_of_overdue(receiver, message) or await self._attempt_in_thread(receiver, message)
         name = str(receiver)
+        about = _about(message)
         if attempt.has_arrived:
-            _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title)
+            _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title + about)
         if attempt.error is not None:
             self._count(receiver, "failed")
             recipients = f"all recipients of {name}" if attempt.is_partly_sent or message.audience != EVERYONE else name
-            _logger.warn(
-                "could not send to {receiver}: {reason}", receiver=recipients, reason=attempt.error, about=name
-            )
+            reason = attempt.error + about
+            _logger.warn("could not send to {receiver}: {reason}", receiver=recipients, reason=reason, about=name)
         return attempt
 
     def _result_of_overdue(self, receiver: Receiver, message: Message) -> Attempt | None:
@@ -138,6 +140,17 @@ class ThreadTransport:
         except TimedOut:
             self._overdue[receiver.key] = delivery
             return Attempt(f"it has not answered within {SEND_TIMEOUT_S} s")
+
+
+def _about(message: Message) -> str:
+    """Return the end of a log line, such as `` (page, incident node-dead.node-2.7)``."""
+    named = [
+        f"{subject.kind}, " + (f"incident {subject.incident}" if subject.incident else "about the daemon")
+        for subject in message.subjects[:_MAX_LOGGED_INCIDENTS]
+    ]
+    if len(message.subjects) > len(named):
+        named.append(f"{len(message.subjects) - len(named)} more")
+    return f" ({'; '.join(named) or f'closes a surplus alert, incident {message.incident_id}'})"
 
 
 def _count_key(receiver: Receiver, result: _Result) -> tuple[str, str, str]:

@@ -361,7 +361,7 @@ def _plain_windows(block: Block, facets: Sequence[Facet | None]) -> Iterator[Win
             facets=[facets[facet_index] for facet_index in unpacked.facet_indexes(index)],
             fragments=split_events(unpacked.events_text(index)),
             marks=marks,
-            requests=block.requests_of(index),
+            requests=block.requests_of(index) + block.deliveries_of(index),
         )
         before = block.position(index - 1)
         yield Window(before.seq + 1, start_ms, block.origins[index], draft, before.total_events)
