@@ -14,6 +14,7 @@ from vizd.cli.commands.forget import forget
 from vizd.cli.commands.history import history
 from vizd.cli.commands.incident_files import export, open_command, replay
 from vizd.cli.commands.incidents import incidents
+from vizd.cli.commands.notifications import notifications
 from vizd.cli.commands.notify import notify_test
 from vizd.cli.commands.ok_to_stop import ok_to_stop
 from vizd.cli.commands.report import report
@@ -44,6 +45,7 @@ _COMMANDS = (
     tail,
     incidents,
     report,
+    notifications,
     availability,
     findings,
     export,

@@ -7,6 +7,7 @@ would also round long numbers. An apostrophe at the start of a cell prevents bot
 import csv
 import io
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -15,9 +16,19 @@ from vizd.cli.text import without_isolates
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import KINDS
+from vizd.messages.notifications import PAGE, SENT, Notification
 from vizd.util.printable import escape_unprintable
 
-__all__ = ["EVENT_COLUMNS", "INCIDENT_COLUMNS", "csv_line", "event_row", "gap_row", "incident_row"]
+__all__ = [
+    "EVENT_COLUMNS",
+    "INCIDENT_COLUMNS",
+    "NOTIFICATION_COLUMNS",
+    "csv_line",
+    "event_row",
+    "gap_row",
+    "incident_row",
+    "page_cells",
+]
 
 _COMMON_COLUMNS = ("time", "publisher", "publisher_name", "type", "kind", "shard", "text")
 _FIELD_COLUMNS = [field.name for kind in KINDS for field in kind.all_fields]
@@ -39,8 +50,12 @@ INCIDENT_COLUMNS = (
     "rest",
     "shards_at_risk",
     "at_risk_s",
+    "pages",
+    "first_page",
+    "acknowledged",
 )
-"""Each is either a field of ``Incident``, or computed by ``incident_row``."""
+"""Each is either a field of ``Incident``, or computed by ``incident_row`` or ``page_cells``."""
+NOTIFICATION_COLUMNS = ("time", "incident", "kind", "receiver", "result", "reason", "attempts", "title")
 
 _MAX_EXACT_NUMBER = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
@@ -98,7 +113,20 @@ def incident_row(incident: Incident) -> dict[str, Any]:
         row["may_have_lost_data"] = impact["may_have_lost_data"]
         row["shards_at_risk"] = impact["unknown_shards"]
         row["at_risk_s"] = impact["unknown_ms"] / 1_000
+    acknowledged_ms = [action["at_ms"] for action in incident.get("actions", ()) if action["kind"] == "acknowledged"]
+    if acknowledged_ms:
+        row["acknowledged"] = time_text(min(acknowledged_ms))
     return row
+
+
+def page_cells(items: Iterable[Notification]) -> dict[str, Any]:
+    """Return the values of ``pages`` and ``first_page`` for all notifications about one incident."""
+    pages = [item for item in items if item["kind"] == PAGE and item["result"] == SENT]
+    if not pages:
+        return {"pages": 0}
+    # The receiver with the most pages has got each, so a page to several receivers counts once.
+    counts = Counter(page["receiver"] for page in pages)
+    return {"pages": max(counts.values()), "first_page": time_text(min(page["at_ms"] for page in pages))}
 
 
 def csv_line(values: Iterable[Any]) -> str:

@@ -179,6 +179,15 @@ class Api:
         body = await self._http.get_body(f"{_incident_path(incident_id)}/report", {})
         return body.decode(errors="replace")
 
+    async def notifications(
+        self, *, incident: str | None = None, from_ms: int | None = None, to_ms: int | None = None
+    ) -> dict[str, Any]:
+        """Return ``/api/notifications``: the messages that were sent, have failed, or were held back.
+
+        :param incident: the ``id`` of the only incident; ``None``: all.
+        """
+        return await self._http.get_map("/api/notifications", {"incident": incident, "from": from_ms, "to": to_ms})
+
     async def availability(self, *, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, Any]:
         """Return ``/api/availability``: for how long all shards took writes, in total and on each day of UTC."""
         return await self._http.get_map("/api/availability", {"from": from_ms, "to": to_ms})

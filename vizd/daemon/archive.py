@@ -87,6 +87,7 @@ def create_archive(
         log=stream.log,
         history_ms=config.buffer_ms,
         incidents=folds.incidents,
+        deliveries=folds.deliveries,
         verdicts_from_ms=lambda: folds.cluster.history.complete_from_ms,
     )
     availability_saver = AvailabilitySaver(disk=disk, of_log=folds.availability, expiry=expiry)

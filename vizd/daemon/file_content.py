@@ -18,7 +18,8 @@ from vizd.incident_file.chunks import DamagedPart, NotAnIncident, PackedChunk, t
 from vizd.incident_file.decoded_size import check_value_count, decoded_bytes
 from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader
-from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece
+from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Ms, Piece
+from vizd.messages.notifications import Account
 from vizd.state.codec import piece_body
 
 __all__ = ["FileContent", "Steps"]
@@ -42,6 +43,7 @@ class FileContent:
     :ivar header: ``None``: the file has no folds (the saved results of its daemon), or its header is damaged.
     :ivar log: the complete blocks of windows. A block is an ``index`` chunk with the ``windows`` chunks after it.
     :ivar keyframes: the pieces of the saved folds, by position and part.
+    :ivar accounts: the notifications about each incident, by its id.
     :ivar chunks: the chunks from which a file without folds is loaded; ``None`` where some are missing.
     """
 
@@ -51,6 +53,7 @@ class FileContent:
         self.header: LogHeader | None = None
         self.log = FileLog(bytes(EPOCH_BYTES), START)
         self.keyframes: dict[Position, dict[str, list[bytes]]] = defaultdict(lambda: defaultdict(list))
+        self.accounts: dict[str, Account] = {}
         self.chunks: list[PackedChunk | None] = []
         self._max_bytes = max_bytes
         self._used_bytes = 0
@@ -109,6 +112,12 @@ class FileContent:
                 for piece in self.items(chunk, Piece):
                     self.use_memory(_piece_bytes(piece) + _CHUNK_BYTES)
                     self.keyframes[piece.position][piece.part].append(piece.piece)
+            case "notifications":
+                for incident_id, account in self.items(chunk, tuple[str, Account]):
+                    self.use_memory(decoded_bytes(msgspec.msgpack.encode(account)))
+                    # A report could not print any other time.
+                    msgspec.convert([item["at_ms"] for item in account.items], list[Ms])
+                    self.accounts[incident_id] = account
             case "index":
                 # An earlier block that is still incomplete is dropped, even if this index is invalid.
                 self._open_block = None

@@ -129,6 +129,7 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     """
     log = content.log
     folds = Folds(header.settings)
+    folds.deliveries.of_file = content.accounts
     stored_folds = _find_stored_folds(content)
     position, parts = stored_folds
     folds.coverage.restore(parts["coverage"])

@@ -61,6 +61,7 @@ def create_parts(
         insight=folds.insight,
         incidents=folds.incidents,
         silences=folds.silences,
+        deliveries=folds.deliveries,
         availability=folds.availability,
         health=status.health,
         ready=status.ready,

@@ -29,7 +29,7 @@ class Notification(TypedDict):
     result: Annotated[str, "`sent`, `failed` or `held`"]
     reason: Annotated[str | None, "why it has failed, or was held back"]
     attempts: Annotated[int, "the number of requests"]
-    part_of: NotRequired[Annotated[str, "only if the incident was merged: the id of the one that contains it"]]
+    part_of: NotRequired[Annotated[str, "only if it differs, as after a merge: the id in `/api/incidents`"]]
 
 
 class Account(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -201,9 +201,14 @@ class _Export:
         last_state = self._parts.past_states.current_view() if end == log.head else None
         folds_position, folds = self._folds_at(end)
 
+        accounts = self._parts.deliveries.accounts_of_file(self._first_ms, end.end_ms or 0)
+
         await self._write_header(to_ms, url)
         await self._add_first_state()
         await self._add_keyframe(folds_position, folds)
+        for entry in accounts.items():
+            await self._wait()
+            self._writer.add_chunk("notifications", [entry])
         if from_ms is not None:
             gap = trimmed_gap(log, from_ms, self._first_ms)
             if gap:

@@ -12,6 +12,7 @@ from vizd.actions.all_actions import Actions
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.availability.fold import MAX_STEP_MS, Availability
 from vizd.diagnosis.availability.unrecorded import unrecorded_times
+from vizd.diagnosis.deliveries.fold import Deliveries
 from vizd.diagnosis.engines.fold import Storage
 from vizd.diagnosis.findings.fold import Insight
 from vizd.diagnosis.incidents.fold import Incidents
@@ -84,6 +85,7 @@ class DaemonParts(StreamParts):
     insight: Insight
     incidents: Incidents
     silences: Silences
+    deliveries: Deliveries
     availability: Availability
     present: Present
     ask_about_stops: Callable[[Callable[[StopAnswers], None]], None]

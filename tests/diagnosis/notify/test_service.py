@@ -1,5 +1,6 @@
 """Notifications of real daemons, to receivers on this machine."""
 
+import csv
 import os
 import signal
 import subprocess
@@ -7,12 +8,15 @@ import sys
 from pathlib import Path
 from urllib.request import urlopen
 
+from click.testing import CliRunner
+
 from tests.support.durations import timed
 from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, run_to_end
 from tests.support.processes.shared_case import SharedCase
 from tests.support.web.scrape import Scrape
 from tests.support.web.webhook import SECRET, Webhook
+from vizd.cli.main import vizctl
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
 
 DIED = "prod-eu: CRITICAL: db-2 died."
@@ -122,6 +126,13 @@ class NotifierTests(SharedCase):
             self.assertRegex(warning, rf"^notifications to line {reason}")
         self.assertNotIn(GOALERT_KEY, str(warnings))
 
+    def check_history(self, daemon: Daemon) -> None:
+        [incident] = daemon.get("/api/incidents")[1]["incidents"]
+        items = daemon.get(f"/api/notifications?incident={incident['id']}")[1]["notifications"]
+        results = sorted((item["receiver"], item["kind"], item["result"]) for item in items)
+        failed = [(f"line {line} (GoAlert)", "page", "failed") for line in (2, 3, 4)]
+        self.assertEqual(results, [("line 1 (JSON)", "page", "sent"), *failed])
+
     def test_failing_pagers_are_a_warning_that_survives_a_restart(self) -> None:
         chat = self.webhook()
         options = [*self.with_failing_pagers(chat), f"--data-dir={Path(self.mktemp()).absolute()}"]
@@ -131,7 +142,20 @@ class NotifierTests(SharedCase):
         self.assertRegex(chat.titles(2)[1], r"^prod-eu: WARNING: Notifications to line . \(GoAlert\) fail.$")
         first.wait_for(r"status 401 \(page, incident node-")
         self.assertEqual(first.end(), 0)
-        self.check_failing_pagers(self.alone(*options, prelude=QUICK_FAILURES))
+        second = self.alone(*options, prelude=QUICK_FAILURES)
+        self.check_failing_pagers(second)
+        self.check_history(second)
+
+        def printed(*arguments: str) -> list[str]:
+            result = CliRunner().invoke(vizctl, [f"--url=http://127.0.0.1:{second.http_port}", *arguments])
+            self.assertEqual(result.exit_code, 0, result.output)
+            return result.stdout.removeprefix("\ufeff").splitlines()
+
+        [row] = csv.DictReader(printed("incidents", "--csv"))
+        self.assertEqual(list(row.items())[-3::2], [("pages", "1"), ("acknowledged", "")])
+        items = csv.DictReader(printed("notifications", row["id"], "--csv"))
+        self.assertEqual([item["time"] for item in items if item["result"] == "sent"], [row["first_page"]])
+        self.assertRegex("\n".join(printed("notifications", "--from=-5m")), r"page +line 2 \(GoAlert\) +failed")
 
     def test_all_daemons_of_a_redis_know_the_failing_pagers(self) -> None:
         self.redis()
@@ -142,6 +166,7 @@ class NotifierTests(SharedCase):
         self.kill_node(sender)
         for daemon in sender, without_file:
             self.check_failing_pagers(daemon)
+            self.check_history(daemon)
         self.assertIn("(GoAlert) fail.", chat.titles(2)[1])
 
     def test_the_daemon_follows_its_file_and_keeps_the_last_good_one(self) -> None:

@@ -30,6 +30,7 @@ def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
     parts = {"log": log, "wall_ms": lambda: 2**64, "present": Present(folds.silences, folds.cluster)} | parts
     parts = {"coverage": folds.coverage, "availability": folds.availability, "file_times": ()} | parts
     parts.setdefault("silences", folds.silences)
+    parts.setdefault("deliveries", folds.deliveries)
     parts.setdefault("file_slots", ReadSlots())
     parts.setdefault("open_ranges", OpenRanges(log, lambda _: None, Clock(), coalesce_ms=50))
     return DaemonParts(**{each.name: None for each in fields(DaemonParts)} | {"admission": admission} | parts)

@@ -61,7 +61,7 @@ def serve_log(log: ILog, folds: Folds, wall_ms: int = 0, cluster_name: str | Non
     parts = some_parts(
         **{each.name: getattr(stream, each.name) for each in fields(stream)}, position_text=stream.frames.position_text,
         status_history=folds.cluster.history, storage=folds.storage,
-        silences=folds.silences, past_folds=folds.past,
+        silences=folds.silences, deliveries=folds.deliveries, past_folds=folds.past,
         coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
         incidents=folds.incidents, settings=folds.settings, cluster_name=cluster_name,
         present=present, availability=folds.availability,

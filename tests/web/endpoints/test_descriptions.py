@@ -113,7 +113,8 @@ class HttpTests(SynchronousTestCase):
                 if is_free_text:
                     self.check(f"{path}?{parameter['name']}=x", wanted=200)
                     continue
-                refused = self.check(f"{path}?{parameter['name']}=x", wanted=400)
+                is_unknown_id = parameter["name"] == "incident"
+                refused = self.check(f"{path}?{parameter['name']}=x", wanted=404 if is_unknown_id else 400)
                 self.assertIn(parameter["name"], refused["error"]["message"])
             if "403" in operations["get"]["responses"]:
                 self.check(path, wanted=403, Host="evil.example")

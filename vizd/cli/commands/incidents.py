@@ -1,7 +1,8 @@
 """The command ``incidents``, which prints what happened in the cluster: once, or with ``--follow`` as it changes."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from http import HTTPStatus
 from typing import Any, cast
 
@@ -15,9 +16,10 @@ from vizd.cli.lookup import daemon_now_ms, resolve_at, resolve_span, with_log_le
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
+from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row, page_cells
 from vizd.cli.text import join_sentences
 from vizd.cli.times import TIME_TYPE, Time, with_span
+from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import ClusterSummary, Incident
 from vizd.client.messages import Connected, Disconnected, IncidentUpdate, Summary
@@ -57,14 +59,12 @@ def incidents(
 
 
 def _print_incident(output: Output, incident: Incident, details: list[str]) -> None:
-    """Print an incident as JSON, CSV or text.
+    """Print an incident as JSON or text.
 
-    :param details: the lines to print below the title. JSON and CSV do not use them.
+    :param details: the lines to print below the title. JSON does not use them.
     """
     if output.is_json:
         output.print_json(incident)
-    elif output.csv_columns:
-        output.print_csv_row(incident_row(incident))
     else:
         title = title_line(incident, output.clock.now_ms())
         output.print_incident(title, details, incident["severity"], is_open=incident["open"])
@@ -81,6 +81,7 @@ async def _print_incidents(
         at_ms = await resolve_at(api, at)
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
         output.warn_if_incomplete(answer)
+        pages = await _read_pages(api, answer["incidents"], at_ms) if output.csv_columns else {}
         now_ms = await daemon_now_ms(api)
         has_range = from_ms is not None or to_ms is not None
         count_text = _count_text(len(answer["incidents"]))
@@ -94,7 +95,10 @@ async def _print_incidents(
     output.warn_if_stale(answer)
     output.print_csv_header()
     for incident in answer["incidents"]:
-        _print_incident(output, incident, detail_lines(incident))
+        if output.csv_columns:
+            output.print_csv_row(incident_row(incident) | pages.get(incident["id"], {}))
+        else:
+            _print_incident(output, incident, detail_lines(incident))
 
     if has_range or not answer["incidents"]:
         output.print_message(with_span(count_text, from_ms, to_ms))
@@ -106,6 +110,29 @@ async def _print_incidents(
     # The summary is about one instant, so it does not belong to a time range.
     if not has_range:
         _print_summary(output, answer["summary"])
+
+
+async def _read_pages(api: Api, listed: Sequence[Incident], at_ms: int | None) -> dict[str, dict[str, Any]]:
+    """Return the ``page_cells`` of each incident whose notifications are recorded, by its id."""
+    if not listed:
+        return {}
+    from_ms = min(incident["from_ms"] for incident in listed)
+    try:
+        answer = await api.notifications(from_ms=from_ms, to_ms=None if at_ms is None else max(from_ms, at_ms))
+    except DaemonError as error:
+        # A daemon of an earlier release records none.
+        if error.status != HTTPStatus.NOT_FOUND:
+            raise
+        return {}
+    items_by_id = defaultdict(list)
+    for item in answer["notifications"]:
+        items_by_id[item.get("part_of", item["incident"])].append(item)
+    not_recorded = set(answer.get("not_recorded", ()))
+    return {
+        incident["id"]: page_cells(items_by_id[incident["id"]])
+        for incident in listed
+        if incident["id"] not in not_recorded and incident["from_ms"] >= answer.get("complete_from_ms", 0)
+    }
 
 
 def _count_text(count: int) -> str:

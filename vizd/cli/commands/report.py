@@ -76,7 +76,8 @@ def _reports_in_file(loaded: LoadedFile, name: str, incident_id: str | None) -> 
     all_ids = [incident.id for incident in oldest_first]
     wanted_ids = [incident_id] if incident_id else all_ids
     # ``get`` also finds an incident that has become a part of another one, and is not in the list.
-    reports = [report_text(incident) for incident in map(incidents.get, wanted_ids) if incident]
+    wanted = filter(None, map(incidents.get, wanted_ids))
+    reports = [report_text(incident, account=loaded.folds.deliveries.account_of(incident)) for incident in wanted]
     is_damaged = bool(loaded.info.damage)
     if not reports:
         subject = f"the readable part of {file_name_text(name)}" if is_damaged else file_name_text(name)

@@ -13,6 +13,7 @@ import msgspec
 
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident, Observation
+from vizd.messages.notifications import Account
 
 __all__ = [
     "BEGIN",
@@ -62,7 +63,8 @@ class Entry(msgspec.Struct, frozen=True):
     :ivar first_ms: when it was first saved; never before the start that the incident had then.
     :ivar saved_ms: when it was last saved.
     :ivar parts: the span of each file, by its name in ``PARTS``.
-    :ivar is_final: it has ended, and will not be saved again.
+    :ivar is_final: it has ended, and will not be saved again, unless a further notification follows.
+    :ivar notifications: ``None`` in the entries of releases up to 3.0.0.
     """
 
     name: str
@@ -72,6 +74,7 @@ class Entry(msgspec.Struct, frozen=True):
     saved_ms: int
     parts: dict[str, FileSpan] = {}
     is_final: bool = False
+    notifications: Account | None = None
 
     def is_of(self, incident: Incident) -> bool:
         """Return whether this is the entry of ``incident``, and not of an earlier one with its id, from another log."""

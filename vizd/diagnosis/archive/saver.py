@@ -14,11 +14,21 @@ from twisted.logger import Logger
 from vizd.diagnosis.archive.catalog import Entry, FileSpan, entry_name, new_entry
 from vizd.diagnosis.archive.directory import describe_error
 from vizd.diagnosis.archive.disk import Disk
-from vizd.diagnosis.archive.plan import MAX_EVENTS, LogExtent, is_due, is_final, parts_to_keep, spans_to_write
+from vizd.diagnosis.archive.plan import (
+    MAX_EVENTS,
+    LogExtent,
+    is_due,
+    is_final,
+    parts_to_keep,
+    span_to_repeat,
+    spans_to_write,
+)
 from vizd.diagnosis.archive.store import IncidentStore, LostWindows, PartTooLarge
+from vizd.diagnosis.deliveries.fold import Deliveries
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.eventlog.interfaces import ILog
+from vizd.messages.notifications import NOT_RECORDED, Account
 
 __all__ = ["IncidentSaver"]
 
@@ -33,6 +43,8 @@ _MAX_RETRY_MS = 300_000
 """The delay doubles with each further failure, up to this."""
 _MAX_FAILURES = 20
 """An incident that has ended is given up after this many failures, which take more than an hour."""
+_NOTIFIED_INTERVAL_MS = 10_000
+"""New notifications are saved this long after the last save of their incident. So many receivers cause one save."""
 _MIN_REACH_MS = 20_000
 """Files that are too large are shortened until the plan has this reach. They then cover up to 40 s."""
 
@@ -48,6 +60,7 @@ class _Pending:
     :ivar lost_until_ms: before this time, its files have windows that the log has lost.
     :ivar max_reach_ms: limits ``LogExtent.reach_ms``, after one of its files was too large.
     :ivar unreadable_since_ms: when a save first found that its saved entry can't be read.
+    :ivar is_notified: it has notifications that are not saved.
     """
 
     incident: Incident
@@ -57,6 +70,7 @@ class _Pending:
     lost_until_ms: int = 0
     max_reach_ms: int | None = None
     unreadable_since_ms: int | None = None
+    is_notified: bool = False
 
 
 class IncidentSaver:
@@ -70,6 +84,7 @@ class IncidentSaver:
         log: ILog,
         history_ms: int,
         incidents: Incidents,
+        deliveries: Deliveries,
         verdicts_from_ms: Callable[[], int],
     ) -> None:
         """
@@ -81,6 +96,9 @@ class IncidentSaver:
         self._log = log
         self._history_ms = history_ms
         self._incidents = incidents
+        self._deliveries = deliveries
+        self._notified_late: set[str] = set()
+        """The ids of the incidents that have a new notification, and that the log no longer has."""
         self._verdicts_from_ms = verdicts_from_ms
         self._pending: dict[str, _Pending] = {}
         """By the id of the incident."""
@@ -98,6 +116,17 @@ class IncidentSaver:
         for incident in self._incidents.between(None, None):
             self.follow(incident)
         self._incidents.listen(lambda incident, _: self.follow(incident))
+        for incident_id in filter(None, self._deliveries.history.threads):
+            self._follow_notifications(incident_id)
+        self._deliveries.listen(self._follow_notifications)
+
+    def _follow_notifications(self, incident_id: str) -> None:
+        """Note that an incident may have notifications that are not saved."""
+        incident, entry = self._store.catalog.find(incident_id)
+        if incident is None:
+            self._notified_late.add(incident_id)
+        elif entry is None or _has_other_items(entry, self._deliveries.account_of(incident)):
+            self._pending.setdefault(incident.id, _Pending(incident, entry)).is_notified = True
 
     def follow(self, incident: Incident) -> None:
         """Note a new version of an incident."""
@@ -111,18 +140,20 @@ class IncidentSaver:
 
     def pending_ids(self) -> list[str]:
         """Return the ids of all pending incidents."""
-        return list(self._pending)
+        return [*self._pending, *self._notified_late]
 
     def due_ids(self) -> list[str]:
         """Return the ids of the incidents to save now. Those that were never saved come first."""
         due = [pending for pending in self._pending.values() if self._is_due(pending)]
         due.sort(key=lambda pending: pending.entry is not None)
-        return [pending.incident.id for pending in due]
+        return [*(pending.incident.id for pending in due), *self._notified_late]
 
     def _is_due(self, pending: _Pending) -> bool:
         if pending.due_ms is not None:
             return self._now_ms >= pending.due_ms
         if pending.entry is None:
+            return True
+        if pending.is_notified and self._now_ms - pending.entry.saved_ms >= _NOTIFIED_INTERVAL_MS:
             return True
         return is_due(pending.incident, pending.entry, self._extent_for(pending), self._last_work)
 
@@ -156,6 +187,7 @@ class IncidentSaver:
 
     def drop_final(self) -> None:
         """Stop following the incidents that the other daemon has saved for the last time, or will never save."""
+        self._notified_late.clear()
         log = self._log_extent()
         for pending in list(self._pending.values()):
             incident = pending.incident
@@ -182,8 +214,24 @@ class IncidentSaver:
         for incident_id in ids:
             if incident_id in self._pending:
                 await self._try_to_save(self._pending[incident_id], is_stopping=is_stopping)
+            if incident_id in self._notified_late:
+                await self._save_late_notifications(incident_id)
             await self._store.delete_old(self._forget_parts)
         self._last_work = FileSpan(started_ms, self._now_ms)
+
+    async def _save_late_notifications(self, incident_id: str) -> None:
+        """Add them to the entry of an incident that the log no longer has. Its files can't be written again."""
+        self._notified_late.discard(incident_id)
+        _, entry = self._store.catalog.find(incident_id)
+        if entry is None:
+            return
+        account = self._deliveries.continued(incident_id, entry.notifications or NOT_RECORDED)
+        if not _has_other_items(entry, account):
+            return
+        try:
+            await self._store.write_entry(replace(entry, notifications=account))
+        except OSError as error:
+            self._disk.report_error(f"the notifications about {incident_id} can't be saved: {describe_error(error)}")
 
     async def _try_to_save(self, pending: _Pending, *, is_stopping: bool) -> None:
         try:
@@ -213,12 +261,20 @@ class IncidentSaver:
         """Write the entry of an incident, and the files that the plan asks for."""
         # It stays due until the whole save has succeeded.
         pending.due_ms = _AT_ONCE
+        was_notified, pending.is_notified = pending.is_notified, False
         incident = self._incidents.get(pending.incident.id) or pending.incident
         log = self._extent_for(pending)
         entry = pending.entry or await self._first_entry(pending, incident, log)
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
+        account = self._deliveries.account_of(incident)
+        # The log may have removed the incident since the last save, and its notifications with it.
+        if entry.notifications is None or len(account.items) >= len(entry.notifications.items):
+            entry = replace(entry, notifications=account)
+        spans = spans_to_write(incident, entry, log, is_stopping=is_stopping)
+        if was_notified and not spans and not incident.open:
+            spans = span_to_repeat(entry, log)
         too_large: PartTooLarge | None = None
-        for part, span in spans_to_write(incident, entry, log, is_stopping=is_stopping).items():
+        for part, span in spans.items():
             # The entry is written first, so that the incident is kept even if its events are not.
             await self._write_entry(pending, entry)
             to_ms = None if span.to_ms == log.now_ms else span.to_ms
@@ -243,7 +299,7 @@ class IncidentSaver:
             raise too_large
         pending.due_ms = None
         pending.failures = 0
-        if entry.is_final:
+        if entry.is_final and not pending.is_notified:
             del self._pending[incident.id]
 
     async def _first_entry(self, pending: _Pending, incident: Incident, log: LogExtent) -> Entry:
@@ -285,3 +341,7 @@ class IncidentSaver:
         pending = self._pending.get(deleted.incident.id)
         if pending is not None and pending.entry is deleted:
             pending.entry = replace(deleted, parts={})
+
+
+def _has_other_items(entry: Entry, account: Account) -> bool:
+    return list((entry.notifications or NOT_RECORDED).items) != list(account.items)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import msgspec
 
 from vizd.diagnosis.deliveries.failures import Failures
-from vizd.diagnosis.deliveries.history import History, Thread
+from vizd.diagnosis.deliveries.history import MAX_PER_INCIDENT, History, Thread
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident
@@ -130,6 +130,41 @@ class Deliveries:
             return Account(remark=self._why_none(incident))
         remark = f"Notifications left out: {thread.omitted:,}." if thread.omitted else ""
         return Account(thread.items, thread.omitted, remark=remark)
+
+    def continued(self, incident_id: str, saved: Account) -> Account:
+        """Return the account of an incident that only the archive has, with the messages that have followed."""
+        thread = self.history.threads.get(incident_id)
+        # An incident of the log can have the id of one from an earlier log.
+        if thread is None or self._is_in_log(incident_id):
+            return saved
+        later = thread.items
+        earlier = [item for item in saved.items if item["at_ms"] < later[0]["at_ms"]]
+        items = [*earlier, *later]
+        if len(items) > MAX_PER_INCIDENT:
+            return msgspec.structs.replace(saved, remark="Later notifications are left out.")
+        remark = saved.remark if saved.items else ""
+        return msgspec.structs.replace(saved, items=items, remark=remark if saved.is_recorded else _PARTLY_RECORDED)
+
+    def accounts_of_file(self, from_ms: int, to_ms: int) -> dict[str, Account]:
+        """Return what an incident file of a range needs, by the id of the incident.
+
+        An incident that has ended in the range has all its notifications, because its ``end`` follows it.
+        """
+        accounts = {}
+        for incident in self._incidents.between(from_ms, to_ms):
+            account = self.account_of(incident)
+            if account == NOT_RECORDED:
+                continue
+            if account.items and (incident.to_ms is None or incident.to_ms > to_ms):
+                items = [item for item in account.items if item["at_ms"] <= to_ms]
+                remark = account.remark or ("" if items else "No notification is recorded so far.")
+                account = msgspec.structs.replace(account, items=items, remark=remark)
+            accounts[incident.id] = account
+            # At the end of the file, these may not have been merged yet.
+            for part_id in {item["incident"] for item in account.items} - {incident.id}:
+                own_items = [item for item in account.items if item["incident"] == part_id]
+                accounts[part_id or ""] = msgspec.structs.replace(account, items=own_items)
+        return accounts
 
     def _why_none(self, incident: Incident) -> str:
         """Return why no message about an incident was sent, has failed, or was held back."""

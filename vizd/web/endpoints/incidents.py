@@ -20,6 +20,7 @@ from vizd.diagnosis.incidents.text.report import iso_time, report, with_damage_n
 from vizd.eventlog.interfaces import ILog
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
+from vizd.messages.notifications import NOT_RECORDED, Account
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import (
@@ -54,7 +55,9 @@ __all__ = [
     "InsightEndpoint",
     "ReachabilityEndpoint",
     "ReportEndpoint",
+    "account_of",
     "find_incident",
+    "incident_named",
 ]
 
 # So many items take less than 1 ms to encode.
@@ -75,15 +78,19 @@ ID = Parameter("id", ALL_FORMATS[Format.INCIDENT_ID], "the `id` of an incident",
 
 
 def find_incident(parts: DaemonParts, request: Request) -> tuple[Incident, Entry | None]:
-    """Return the incident that the path of a request names, and its entry in the archive if it has one.
+    """As ``incident_named``, for the incident that the path of a request names."""
+    # The path is /api/incidents/ID, perhaps with a further segment.
+    _api, _incidents, quoted_name, *_ = request.path.lstrip(b"/").split(b"/")
+    return incident_named(parts, unquote_to_bytes(quoted_name).decode("utf-8", "replace"))
+
+
+def incident_named(parts: DaemonParts, name: str) -> tuple[Incident, Entry | None]:
+    """Return an incident, and its entry in the archive if it has one.
 
     The incident is taken from the log if that still has it, and otherwise from the archive.
 
     :raises Refused: 404: there is none.
     """
-    # The path is /api/incidents/ID, perhaps with a further segment.
-    _api, _incidents, quoted_name, *_ = request.path.lstrip(b"/").split(b"/")
-    name = unquote_to_bytes(quoted_name).decode("utf-8", "replace")
     entry = None
     if parts.archive is None:
         incident = parts.incidents.get(name)
@@ -96,6 +103,13 @@ def find_incident(parts: DaemonParts, request: Request) -> tuple[Incident, Entry
         return incident, entry
     where = "the log" if parts.archive is None else "the log or in the archive"
     raise Refused(404, "not_found", f"there is no incident {name[:128]!r} in {where}: use an id from /api/incidents")
+
+
+def account_of(parts: DaemonParts, incident: Incident, entry: Entry | None) -> Account:
+    """Return the notifications about a result of ``incident_named``."""
+    if entry is None or not incident.archived:
+        return parts.deliveries.account_of(incident)
+    return parts.deliveries.continued(incident.id, entry.notifications or NOT_RECORDED)
 
 
 def _past_ms(log: ILog, at_ms: int | None) -> int | None:
@@ -291,8 +305,8 @@ class ReportEndpoint(ApiEndpoint[DaemonParts]):
     )
 
     def get(self, request: Request) -> bytes:
-        incident, _ = find_incident(self.parts, request)
-        text = report(incident, self.parts.cluster_name)
+        incident, entry = find_incident(self.parts, request)
+        text = report(incident, self.parts.cluster_name, account_of(self.parts, incident, entry))
         stale = self.parts.present.stale
         if stale is not None and incident.open:
             # Without the reason, which names paths and addresses: reports are passed on.

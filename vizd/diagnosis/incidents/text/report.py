@@ -1,17 +1,20 @@
 """The report of an incident, for a ticket or a post-mortem. It is Markdown, with the tables of GitHub.
 
-A report depends only on the incident and the name of the cluster, so it does not change after the incident has ended.
+A report depends only on the incident, its notifications and the name of the cluster.
 Nodes choose their names and versions, and operators their notes. A word that could be markup, a link or a mention is
 therefore written as code.
 """
 
+import heapq
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
+from operator import itemgetter
 
 from vizd.diagnosis.incidents.incident import Action, Advice, Incident, NodeVersion, Observation, Unseen
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.verdicts.phrases import exact_duration_text, joined
+from vizd.messages.notifications import HELD, NOT_RECORDED, SENT, Account, Notification
 from vizd.util.printable import escape_unprintable
 
 __all__ = ["iso_time", "report", "with_damage_note"]
@@ -25,9 +28,18 @@ _PLAIN_WORD = re.compile(rf"\(?(?:{_WORD}|{_NUMBER}|[%→])")
 _MAX_SHARDS = 32
 """At most this many shards are listed. The others are counted."""
 _NOT_RECORDED = "Not recorded."
+_MESSAGES = {
+    "page": "A page",
+    "reminder": "A reminder",
+    "better": "A message about an improvement",
+    "acknowledged": "A message about an acknowledgement",
+    "end": "A message about the end",
+    "unknown": "A message about the loss of the incident",
+}
+"""By the kind of a notification."""
 
 
-def report(incident: Incident, cluster_name: str | None = None) -> str:
+def report(incident: Incident, cluster_name: str | None = None, account: Account = NOT_RECORDED) -> str:
     """Return the report of an incident as Markdown."""
     blocks = [f"# {_text(incident.title)}"]
     if incident.rest:
@@ -35,7 +47,7 @@ def report(incident: Incident, cluster_name: str | None = None) -> str:
     blocks.append(_list(_facts(incident, cluster_name)))
     # The details of a merged incident are in the report of the other one.
     if incident.part_of is None:
-        for heading, content in _sections(incident).items():
+        for heading, content in _sections(incident, account).items():
             if content:
                 blocks += [f"## {heading}", content]
     return "\n\n".join(blocks) + "\n"
@@ -74,7 +86,7 @@ def _facts(incident: Incident, cluster_name: str | None) -> Iterator[str]:
         yield f"Ended: {_time(incident.to_ms)} UTC, after {incident.duration_text(incident.to_ms)}"
 
 
-def _sections(incident: Incident) -> dict[str, str]:
+def _sections(incident: Incident, account: Account) -> dict[str, str]:
     """Return the content of each section by its heading. It is empty for a section that is left out."""
     changes = _list(_text(change.text) for change in incident.changes)
     versions = ""
@@ -84,7 +96,7 @@ def _sections(incident: Incident) -> dict[str, str]:
         unseen = _unseen_section(incident.observation)
     return {
         "Impact": _list(_impact_items(incident)),
-        "Steps": _steps_section(incident),
+        "Steps": _steps_section(incident, account),
         "Actions": _actions_section(incident),
         "What changed": changes or "No measurement changed much.",
         "What to do": _list(map(_advice_item, incident.advice)),
@@ -117,16 +129,29 @@ def _with_more(listed: Sequence[str], unlisted_count: int) -> str:
     return joined([*listed, *more])
 
 
-def _steps_section(incident: Incident) -> str:
+def _steps_section(incident: Incident, account: Account) -> str:
+    steps = [(step.at_ms, step.text) for step in incident.steps]
+    notified = [(max(item["at_ms"], incident.from_ms), _notification_text(item)) for item in account.items]
     rows = [
-        (_time(step.at_ms), exact_duration_text(step.at_ms - incident.from_ms), _text(step.text))
-        for step in incident.steps
+        (_time(at_ms), exact_duration_text(at_ms - incident.from_ms), _text(text))
+        for at_ms, text in heapq.merge(steps, notified, key=itemgetter(0))
     ]
     section = _table(("time (UTC)", "after", "step"), rows)
     omitted_count = incident.omitted.get("steps")
     if omitted_count:
         section += f"\n\nSteps left out: {omitted_count:,}."
+    if account.remark:
+        section += f"\n\n{_text(account.remark)}"
     return section
+
+
+def _notification_text(item: Notification) -> str:
+    subject = f"{_MESSAGES.get(item['kind'], 'A message')} to {item['receiver']}"
+    attempts = f" after {item['attempts']:,} attempts" if item["attempts"] > 1 else ""
+    if item["result"] == HELD:
+        return f"{subject} was held back by {item['reason']}."
+    reason = f": {item['reason']}" if item["reason"] else ""
+    return f"{subject} {'was sent' if item['result'] == SENT else 'failed'}{attempts}{reason}."
 
 
 def _actions_section(incident: Incident) -> str:

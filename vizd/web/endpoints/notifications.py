@@ -1,0 +1,135 @@
+"""``GET /api/notifications``: who was told what, and when; from the log and from the archive."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from twisted.web.server import Request
+
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.messages.fields import Format
+from vizd.messages.notifications import Account, Notification
+from vizd.schema.messages import schema_of, summary_of
+from vizd.schema.openapi import Operation, Parameter
+from vizd.schema.schema import STRING, array, integer, object_with, ref, with_description
+from vizd.schema.shared import ALL_FORMATS
+from vizd.web.admission import Refused
+from vizd.web.api_endpoint import ApiEndpoint
+from vizd.web.base_endpoint import send_json
+from vizd.web.endpoints.incidents import account_of, incident_named
+from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
+from vizd.web.query import FROM, TO
+
+__all__ = ["NotificationsEndpoint"]
+
+MAX_ITEMS = 10_000
+"""An answer has at most so many, the newest. That is about 2 MB."""
+_NO_RECEIVERS = "The daemon has no receivers (--notify-file)."
+_INCIDENT = Parameter(
+    "incident", ALL_FORMATS[Format.INCIDENT_ID], "only the notifications about this incident", lambda text: text
+)
+
+
+class NotificationsEndpoint(ApiEndpoint[DaemonParts]):
+    """Sends the history of the notifications."""
+
+    is_costly = False
+    log_source = "incidents"
+    operation = Operation(
+        path="/api/notifications",
+        name="notifications",
+        summary="The notifications that were sent, have failed, or were held back",
+        parameters=(_INCIDENT, FROM, TO),
+        schemas={
+            "Notifications": object_with(
+                {"notifications": array(ref("Notification"))},
+                STALE
+                | INCOMPLETE
+                | {
+                    "not_recorded": with_description(array(STRING), "the incidents without a complete record"),
+                    "omitted": with_description(integer(), "the number of items that a limit has removed"),
+                    "remark": with_description(STRING, "says why items are missing, or why there are none"),
+                },
+            ),
+            "Notification": schema_of(Notification, summary_of(Notification)),
+        },
+        refusals=(404,),
+    )
+
+    def get(self, request: Request) -> bytes:
+        query = self.query(request)
+        from_ms, to_ms = query.range_ms()
+        name = query[_INCIDENT]
+        accounts = dict(self._accounts_between(from_ms, to_ms) if name is None else [self._account_named(name)])
+        items = [
+            _as_listed(item, listed_id)
+            for listed_id, account in accounts.items()
+            for item in account.items
+            if (from_ms or 0) <= item["at_ms"] and (to_ms is None or item["at_ms"] < to_ms)
+        ]
+        items.sort(key=lambda item: item["at_ms"])
+        # The account of one incident says itself whether it is complete.
+        complete_from_ms = self.parts.deliveries.history.complete_from_ms if name is None else 0
+        if len(items) > MAX_ITEMS:
+            complete_from_ms = max(complete_from_ms, items[-MAX_ITEMS - 1]["at_ms"] + 1)
+        not_recorded = [listed_id for listed_id, account in accounts.items() if not account.is_recorded]
+        omitted = sum(account.omitted for account in accounts.values())
+
+        if name is None:
+            counts = {"Incidents whose notifications are not recorded": len(not_recorded), "Items left out": omitted}
+            remarks = [f"{what}: {count:,}." for what, count in counts.items() if count]
+        else:
+            remarks = [account.remark for account in accounts.values()]
+        has_no_receivers = self.parts.file is None and not self.parts.deliveries.failures.receivers
+        if has_no_receivers and not items and (name is None or not_recorded):
+            remarks.append(_NO_RECEIVERS)
+        optional = {"not_recorded": not_recorded, "omitted": omitted, "remark": " ".join(remarks)}
+        answer: dict[str, Any] = {"notifications": items[-MAX_ITEMS:]}
+        answer |= {field: value for field, value in optional.items() if value}
+        answer |= incomplete_fields(from_ms or 0, complete_from_ms)
+        return send_json(request, 200, self.parts.stale_field() | answer)
+
+    def _account_named(self, name: str) -> tuple[str | None, Account]:
+        """Return the id and the account of an incident, or of the one that contains it.
+
+        :raises Refused: 404: there is none.
+        """
+        parts = self.parts
+        try:
+            incident, entry = incident_named(parts, name)
+        except Refused:
+            # The log has lost the incident, and has only the messages that say so.
+            if name not in parts.deliveries.history.threads:
+                raise
+            return name, Account(parts.deliveries.history.threads[name].items)
+        if incident.part_of is None:
+            return incident.id, account_of(parts, incident, entry)
+        whole_id = parts.deliveries.whole_id_of(incident.part_of)
+        try:
+            return whole_id, account_of(parts, *incident_named(parts, whole_id))
+        except Refused:
+            return whole_id, account_of(parts, incident, entry)
+
+    def _accounts_between(self, from_ms: int | None, to_ms: int | None) -> Iterator[tuple[str | None, Account]]:
+        """Yield the id and the account of each incident that concerns a range. Of equal ids, the last one counts."""
+        parts = self.parts
+        for thread in parts.deliveries.history.threads.values():
+            if thread.last_ms >= (from_ms or 0):
+                yield thread.incident, Account(thread.items, thread.omitted)
+        incidents: list[tuple[Incident, Account]] = [
+            (incident, account_of(parts, incident, None)) for incident in parts.incidents.between(None, to_ms)
+        ]
+        if parts.archive is not None:
+            archived = parts.archive.catalog.between(None, to_ms)
+            incidents += [(incident, account_of(parts, incident, entry)) for incident, entry in archived]
+        for incident, account in incidents:
+            # A message can follow long after the end of its incident.
+            has_late_item = bool(account.items) and account.items[-1]["at_ms"] >= (from_ms or 0)
+            if has_late_item or incident.overlaps(from_ms, to_ms):
+                yield incident.id, account
+
+
+def _as_listed(item: Notification, listed_id: str | None) -> Notification:
+    """Return an item that names the id under which ``/api/incidents`` lists its incident."""
+    if listed_id is None or item["incident"] == listed_id:
+        return item
+    return {**item, "part_of": listed_id}
