@@ -13,12 +13,14 @@ from tests.support.stories.outcome import Outcome
 from tests.support.stories.play import play
 from tests.support.stories.story import TAKEOVER_S, DaemonFault, Fault, Kind, OnCall, Silence, Span, Story
 from tests.support.stories.timeline import timeline
+from vizd.diagnosis.deliveries.failures import Failures
 from vizd.diagnosis.incidents.response.faults import SEVERITY
 from vizd.diagnosis.incidents.response.known import Known
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.text import sentences
 from vizd.diagnosis.notify import alerts
 from vizd.diagnosis.notify.notice import Notice
+from vizd.diagnosis.notify.recorder import Recorder
 from vizd.diagnosis.verdicts.status import DEAD
 
 SEEDS = (2, 6, 13, 14, 15, 22, 33, 43, 63)
@@ -115,6 +117,16 @@ class PlantedFaultTests(SynchronousTestCase):
     def test_an_end_that_closes_nothing(self) -> None:
         self.patch(alerts._PagerAlerts, "to_close", lambda *_: [])
         self.assertEqual(self.broken(self.CRASH), {Promise.EACH_ALERT_CLOSES})
+
+    def test_a_failing_pager_that_nobody_reports(self) -> None:
+        story = replace(self.CRASH, failing_receivers={"second pager": Span(5, 70)})
+        self.assertEqual(self.broken(story), set())
+        self.patch(Failures, "due_reports", lambda *_: [])
+        self.assertEqual(self.broken(story), {Promise.NO_LOST_PAGE})
+
+    def test_a_history_that_lacks_the_messages(self) -> None:
+        self.patch(Recorder, "record_attempt", lambda *_: None)
+        self.assertEqual(self.broken(self.CRASH), {Promise.NO_FALSE_STATEMENT})
 
     def test_a_title_that_blames_the_network(self) -> None:
         self.patch(sentences, "_PAST_TEMPLATES", {**sentences._PAST_TEMPLATES, DEAD: "{node} could not reach others"})

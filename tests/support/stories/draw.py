@@ -3,6 +3,7 @@
 from dataclasses import replace
 from random import Random
 
+from tests.support.stories.receivers import UNRELIABLE
 from tests.support.stories.story import (
     FLUSHES_APART_S,
     LINK_DOWN_S,
@@ -66,7 +67,16 @@ def draw_story(seed: int) -> Story:
         story = replace(story, idle=(_span_near_fault(rng, story, lengths_s=(20, 60, 200)),))
     story = _with_downtimes(rng, story)
     # With dice of their own, so that the operators do not change the faults of a seed.
-    return _with_operators(Random(f"operators {seed}"), story)
+    story = _with_operators(Random(f"operators {seed}"), story)
+    return _with_failing_receivers(Random(f"receivers {seed}"), story)
+
+
+def _with_failing_receivers(rng: Random, story: Story) -> Story:
+    """Add a second pager or chat, or both, which fail for some time from about the start of a fault."""
+    keys = [key for key in UNRELIABLE if rng.random() < 0.25]
+    starts_s = {key: rng.choice(story.faults).at_s + rng.randint(-10, 20) for key in keys}
+    spans = {key: Span(from_s, from_s + _about(rng, 10, 50, 100, 300)) for key, from_s in starts_s.items()}
+    return replace(story, failing_receivers=frozendict(spans))
 
 
 def _about(rng: Random, *choices_s: float) -> float:

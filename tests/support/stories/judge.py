@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from enum import StrEnum
 from typing import NamedTuple
 
+from tests.support.stories.accounts import find_unreported_failures, find_wrong_items
 from tests.support.stories.acknowledgements import find_lost_reminders, find_needless_reminders
 from tests.support.stories.durations import find_wrong_durations
 from tests.support.stories.duties import find_duties
@@ -41,6 +42,7 @@ def judge(story: Story, outcome: Outcome) -> list[Breach]:
     findings: list[tuple[Promise, Iterable[str]]] = [
         (Promise.NO_LOST_PAGE, find_lost_pages(duties, outcome)),
         (Promise.NO_LOST_PAGE, find_lost_reminders(story, outcome)),
+        (Promise.NO_LOST_PAGE, find_unreported_failures(story, outcome)),
         (Promise.NO_NEEDLESS_PAGE, rings_with(Blame.NEEDLESS)),
         (Promise.NO_NEEDLESS_PAGE, find_needless_reminders(story, outcome)),
         (Promise.SILENT_WORK, rings_with(Blame.SILENCED)),
@@ -49,6 +51,7 @@ def judge(story: Story, outcome: Outcome) -> list[Breach]:
             (f"the alert of {each.at_s:g} s is open at {closed_s:g} s" for each in open_alerts),
         ),
         (Promise.NO_FALSE_STATEMENT, find_false_statements(story, outcome)),
+        (Promise.NO_FALSE_STATEMENT, find_wrong_items(story, outcome)),
         (Promise.NO_FALSE_STATEMENT, find_wrong_durations(story, outcome)),
         (Promise.NO_FALSE_STATEMENT, find_hidden_faults(story, outcome, duties)),
     ]

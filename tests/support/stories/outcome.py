@@ -55,6 +55,17 @@ class Ring:
         return self.at_s <= at_s < self.closed_s
 
 
+class Arrival(NamedTuple):
+    """A message about one incident that a receiver has got.
+
+    :ivar incident_id: ``None`` if it is about a failing receiver.
+    """
+
+    at_s: float
+    receiver: str
+    incident_id: str | None
+
+
 class Stop(NamedTuple):
     """A time in which a shard has really taken no writes.
 
@@ -105,7 +116,12 @@ class Acknowledged:
 
 @dataclass
 class Outcome:
-    """:ivar end_s: the story was played until then."""
+    """
+    :ivar reports: the messages about failing receivers that the chat has got.
+    :ivar refusals_s: when the requests to each receiver have failed, by its key.
+    :ivar sent_items: the arrivals that the daemon's history has.
+    :ivar end_s: the story was played until then.
+    """
 
     stops: list[Stop] = field(default_factory=list)
     losses: list[Loss] = field(default_factory=list)
@@ -113,4 +129,8 @@ class Outcome:
     rings: list[Ring] = field(default_factory=list)
     chat: list[Told] = field(default_factory=list)
     acknowledgements: list[Acknowledged] = field(default_factory=list)
+    reports: list[Told] = field(default_factory=list)
+    refusals_s: dict[str, list[float]] = field(default_factory=dict)
+    arrivals: list[Arrival] = field(default_factory=list)
+    sent_items: list[Arrival] = field(default_factory=list)
     end_s: float = 0

@@ -14,8 +14,8 @@ from tests.support.stories.duties import find_duties
 from tests.support.stories.faults import Faults
 from tests.support.stories.open_alerts import close_due_s, find_open_alerts
 from tests.support.stories.operators import Operators
-from tests.support.stories.outcome import Confirmation, Outcome, Stop
-from tests.support.stories.receivers import CHAT, PAGER, Receivers
+from tests.support.stories.outcome import Arrival, Confirmation, Outcome, Stop
+from tests.support.stories.receivers import CHAT, PAGER, UNRELIABLE, Receivers
 from tests.support.stories.story import REMINDER_S, DaemonFault, Kind, Span, Story
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
 from vizd.diagnosis.notify.failure_reporter import FailureReporter
@@ -56,8 +56,8 @@ class Player(Simulation):
         self._rng = Random(story.seed)
         self._parts = self.cluster.parts
         self._outcome = Outcome()
-        self._receivers = receivers
-        self._transport = Receivers(self._outcome, lambda: self._now_s)
+        self._receivers = [*receivers, *map(UNRELIABLE.get, story.failing_receivers)]
+        self._transport = Receivers(self._outcome, lambda: self._now_s, story.failing_receivers)
         self._store = MemoryStore()
         self._dispatcher = self._new_dispatcher()
         self._is_running = True
@@ -104,6 +104,12 @@ class Player(Simulation):
         for shard in list(self._stopped_since_s):
             self._end_stop(shard)
         self._outcome.end_s = self._now_s
+        items = [item for thread in self.folds.deliveries.history.threads.values() for item in thread.items]
+        self._outcome.sent_items = [
+            Arrival((item["at_ms"] - self.start_ms) / 1_000, item["receiver"], item["incident"])
+            for item in items
+            if item["result"] == "sent"
+        ]
         return self._outcome
 
     def _play_until(self, at_s: float) -> None:

@@ -173,6 +173,7 @@ class Story:
     :ivar idle: when no client writes.
     :ivar has_seeds: a node that starts reports the nodes that are missing then.
     :ivar swim_gives_up: as in NoriKV, a node never again probes one that it has confirmed as dead.
+    :ivar failing_receivers: when a further receiver refuses each request, by its key.
     """
 
     seed: int
@@ -186,6 +187,7 @@ class Story:
     on_call: OnCall | None = None
     swim_gives_up: bool = False
     daemon_fault: DaemonFault = DaemonFault.RESTART
+    failing_receivers: Mapping[str, Span] = frozendict()
 
     @property
     def shards(self) -> int:

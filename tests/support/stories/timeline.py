@@ -68,6 +68,8 @@ def _happenings(story: Story, outcome: Outcome) -> Iterator[tuple[float, str]]:
         yield from _start_and_end(Span(acknowledged.at_s, min(acknowledged.ended_s, outcome.end_s)), "acknowledged")
     for downtime in story.downtimes:
         yield from _start_and_end(downtime, f"the daemon is {story.daemon_fault}")
+    for key, span in story.failing_receivers.items():
+        yield from _start_and_end(span, f"the {key} fails")
     for idle in story.idle:
         yield from _start_and_end(idle, "no client writes")
 
@@ -87,5 +89,5 @@ def _messages(outcome: Outcome) -> Iterator[tuple[float, str]]:
         yield ring.at_s, "THE PAGER RINGS" if is_in_chat else f"THE PAGER RINGS: {ring.told.title}"
         if ring.closed_s < math.inf:
             yield ring.closed_s, f"the alert of {ring.at_s:g} s closes"
-    for told in outcome.chat:
+    for told in (*outcome.chat, *outcome.reports):
         yield told.at_s, " ".join(told.statements)
