@@ -78,7 +78,7 @@ class PageServiceTests(SynchronousTestCase):
         stores = {name: MemoryStore() for name in ("store", "stale_store", "certificate_store")}
         notifier = Notifier(
             Settings(), lambda: receivers, self.cluster.folds,
-            staleness=lambda: None, expiries=list, **stores, **self.clocks._asdict(),
+            staleness=lambda: None, expiries=list, offer=lambda _: True, **stores, **self.clocks._asdict(),
         )  # fmt: skip
         notifier.startService()
         self.addCleanup(notifier.stopService)

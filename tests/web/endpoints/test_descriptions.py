@@ -113,9 +113,9 @@ class HttpTests(SynchronousTestCase):
                 if is_free_text:
                     self.check(f"{path}?{parameter['name']}=x", wanted=200)
                     continue
-                is_unknown_id = parameter["name"] == "incident"
+                is_unknown_id = parameter["name"] == "incident" or path == "/api/ok-to-stop"
                 refused = self.check(f"{path}?{parameter['name']}=x", wanted=404 if is_unknown_id else 400)
-                self.assertIn(parameter["name"], refused["error"]["message"])
+                self.assertIn("'x'" if is_unknown_id else parameter["name"], refused["error"]["message"])
             if "403" in operations["get"]["responses"]:
                 self.check(path, wanted=403, Host="evil.example")
                 if path != "/":  # The page has no data, and is served for any origin.

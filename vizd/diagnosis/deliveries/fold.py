@@ -172,10 +172,10 @@ class Deliveries:
         during = [period for period in self._periods[len(before) :] if incident.overlaps(period.from_ms, None)]
         severities = [period.severity for period in (*before[-1:], *during) if period.severity is not None]
         if before and not severities:
-            return "Nobody was notified: the daemon had no receivers (--notify-file)."
+            return "The daemon sent nothing: it had no receivers (--notify-file)."
         lowest = max(severities, key=SEVERITIES.index, default=None)
         if before and lowest is not None and SEVERITIES.index(incident.severity) > SEVERITIES.index(lowest):
-            return f"Nobody was notified: the severity {incident.severity} is below that of each receiver."
+            return f"The daemon sent nothing: the severity {incident.severity} is below that of each receiver."
         return "No notification is recorded so far." if incident.open else "No notification is recorded."
 
     def trim(self, before_ms: int) -> None:
