@@ -241,6 +241,9 @@ class CollectorTests(SynchronousTestCase):
         self.publish(1_100, [window_event("Raft.LeaderElected", shard=7, term=1, node=1)])
         self.assertEqual((counts("nodes", "verdict"), counts("shards", "reason")), ({"up": 3}, {"majority": 1}))
         self.assertEqual(self.scrape().by("node_led_shards", "node"), {"node-1": 1, "node-2": 0, "node-3": 0})
+        # Without windows, the daemon would seem to have paused, and the streams would only be interrupted.
+        for at_ms in range(2_000, 20_000, 1_000):
+            self.log.append(WindowDraft(at_ms, 1_000, [], [], []))
         self.log.append(WindowDraft(20_000, 50, [], [], [mark(node, connected=False) for node in (2, 3)]))
         self.publish(25_000, [window_event("Swim.Confirm", ts=25_000, node=node) for node in (2, 3)])
         self.assertEqual(counts("nodes", "verdict"), {"up": 1, "dead": 2})
