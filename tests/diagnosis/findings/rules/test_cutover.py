@@ -78,6 +78,16 @@ class CutoverWithoutSnapshotTests(RuleTests):
         self.wait(3_000)
         self.assertFalse(self.one().conclusive)
 
+    def test_a_move_is_not_checked_if_its_reporter_has_ended_while_the_daemon_was_stopped(self) -> None:
+        for incarnation, finding_count in ((1, 1), (2, 0)):
+            self.setUp()
+            self.move("Plan")
+            self.folded.now_ms += 20_000
+            self.connect(1, incarnation=incarnation)
+            self.move("Cutover", node=2)
+            self.wait(3_000)
+            self.assertEqual(len(self.open), finding_count)
+
     def test_it_closes_after_ten_minutes(self) -> None:
         self.move("Plan", "Cutover")
         self.wait(601_000)

@@ -12,6 +12,7 @@ from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Wording, afte
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.window import Position
 
 __all__ = ["CutoverWithoutSnapshot"]
@@ -63,7 +64,10 @@ class CutoverWithoutSnapshot(Rule):
     closes_when = (
         f"The end of the snapshot is reported, the shard moves again, or {duration_text(_LAPSES_AFTER_MS)} have passed."
     )
-    limitations = "A move is not checked if only its cutover was reported."
+    limitations = (
+        "A move is not checked if only its cutover was reported, or if the daemon paused during it and a reporter's"
+        " process has not returned."
+    )
     kinds = ("Shard.Plan", "Shard.SnapshotStart", "Shard.SnapshotDone", "Shard.Cutover")
     inputs = ("Shard",)
     thresholds = (after_s(2),)
@@ -100,7 +104,7 @@ class CutoverWithoutSnapshot(Rule):
         # The move is removed, so that a second report of the same cutover is ignored.
         move = self._moves.pop(event.shard, None)
         # A restated cutover has happened at some earlier time, and the log may lack the steps before it.
-        if move is None or move.is_copied or event.restated:
+        if move is None or move.is_copied or event.restated or self._may_lack_steps(move):
             return
         self.cases.report_condition(
             {"shard": event.shard},
@@ -109,3 +113,10 @@ class CutoverWithoutSnapshot(Rule):
             lapses_after_ms=_LAPSES_AFTER_MS,
             evidence=(move.position,),
         )
+
+    def _may_lack_steps(self, move: _Move) -> bool:
+        """Return whether a reporter may have ended with steps in its buffer, which it kept during a daemon's pause."""
+        if move.since_ms >= self.cluster.time.listening_ms:
+            return False
+        reporters = map(self.cluster.members.get, move.reporters)
+        return any(each is None or each.stream != TALKING or each.process_ms > move.since_ms for each in reporters)
