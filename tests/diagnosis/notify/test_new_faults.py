@@ -68,6 +68,13 @@ class FurtherFaultTests(FaultCase):
         first = next(told for told in outcome.chat if "hangs" in told.text)
         self.assertRegex(first.title, "^CRITICAL: The disk of node 4 hangs")
 
+    def test_a_node_that_returns_with_the_full_disk_that_it_had_before_the_page(self) -> None:
+        full = Fault(Kind.FULL_DISK, 11, {4: 29, 3: 95, 1: 95, 2: 95})
+        leave = Fault(Kind.LEAVE, 12.5, {1: 49, 4: 54.5}, amount=31)
+        outcome = self.play(full, leave, nodes=4, seed=3068, idle=(Span(5, 95),), has_swim=False)
+        _, further = outcome.rings
+        self.assertRegex(further.told.title, "disks? of nodes? 1")
+
 
 class RepairTests(FaultCase):
     def test_a_node_that_wakes_up_in_a_partition_does_not_ring(self) -> None:

@@ -44,12 +44,15 @@ _FURTHER_LOW_SPACE_MS = 60_000
 """Replicas fill at the same pace. So further disks that are running out wait this long after a page, and share one."""
 _SLOW_FLUSH_MS = 60_000
 """An overdue flush looks like one that has failed. After one has finished, a further one may take so much longer."""
+_OUTLASTS_MS = 15_000
+"""The disk of a frozen node seems to hang. If it still fails so long after the node is back, it has its own fault."""
 _STOP_MS = 2_000
 """A daemon that stops ends the streams of the nodes within this time before its last window."""
 _GOSSIP_MS = 5_000
 """A minor fault that ends so soon after its page may have been a false suspicion, so its end is no repair."""
 _HARMFUL_KINDS = (AWAY, HANGING_DISK, FULL_DISK, ENGINE)
 """The rules can find several of these for one failure of a node, one after the other."""
+_DISK_KINDS = (HANGING_DISK, FULL_DISK)
 _FLUSH_RULES = tuple(name for name, rule in RULES_BY_NAME.items() if rule.traits.recovery_keeps_data)
 
 
@@ -117,7 +120,8 @@ class Known(msgspec.Struct):
         self._forget_ended(incident, present, circumstances)
         self._take_late_evidence(incident, present, circumstances.silenced)
         self._forget_disproved(incident, present)
-        unknown = self._find_unknown(incident, present, circumstances) - self._excuse_flushes(incident, present, now_ms)
+        excused = self._excuse_flushes(incident, present, now_ms) | self._excuse_disks(present, now_ms)
+        unknown = self._find_unknown(incident, present, circumstances) - excused
         # The message that first names a fault must not be good news.
         is_calm = circumstances.may_be_better and all(fault.kind == MINOR for fault in unknown)
         self._forget_working_shards(incident, circumstances)
@@ -194,13 +198,26 @@ class Known(msgspec.Struct):
             else:
                 precedes_page = fault.kind in _HARMFUL_KINDS and from_ms is not None and from_ms <= self.page_ms
                 is_inherited = self.lacks_nodes and not silenced.covers(fault)
-                is_known = is_inherited or (precedes_page and self._has_harm(fault.node))
+                # For the disk of a node that is only known to be away, see ``_excuse_disks``.
+                kinds = (*_DISK_KINDS, ENGINE) if fault.kind in _DISK_KINDS else _HARMFUL_KINDS
+                is_known = is_inherited or (precedes_page and self._has_harm(fault.node, kinds))
             if is_known:
                 self.faults |= {fault}
         self.lacks_nodes &= incident.headline.problems is None
 
-    def _has_harm(self, node: int | None) -> bool:
-        return any(Fault(kind, node) in self.faults for kind in _HARMFUL_KINDS)
+    def _has_harm(self, node: int | None, kinds: Sequence[str] = _HARMFUL_KINDS) -> bool:
+        return any(Fault(kind, node) in self.faults for kind in kinds)
+
+    def _excuse_disks(self, present: PresentFaults, now_ms: int) -> set[Fault]:
+        """Return the faults of disks that the known absence of their nodes may explain, while it is not long over."""
+        ends_ms = dict(self.ends_ms)
+        excused = set()
+        for fault, from_ms in present.starts_ms.items():
+            absence = Fault(AWAY, fault.node)
+            precedes_page = fault.kind in _DISK_KINDS and from_ms is not None and from_ms <= self.page_ms
+            if precedes_page and absence in self.faults and now_ms - ends_ms.get(absence, now_ms) < _OUTLASTS_MS:
+                excused.add(fault)
+        return excused
 
     def _forget_disproved(self, incident: Incident, present: PresentFaults) -> None:
         """Remove the losses that the incident no longer has."""
