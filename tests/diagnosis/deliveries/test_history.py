@@ -75,6 +75,17 @@ class HistoryTests(SynchronousTestCase):
             self.assertEqual((held["result"], held["reason"]), ("held", f"the silence {silence.id} of alice"))
             self.assertEqual((held["attempts"], sent["result"]), (0, "sent"))
 
+    def test_a_worsening_that_a_silence_covers_is_held(self) -> None:
+        cluster = PagedCluster(PAGER)
+        cluster.lose(2)
+        cluster.run(20)
+        cluster.request(begin(60_000))
+        cluster.run(10)
+        self.assertEqual(rows(cluster.served()), [("pager", "page", "sent")])
+        cluster.kill(3)
+        cluster.run(70)
+        self.assertEqual([result for _, _, result in rows(cluster.served())], ["sent", "held", "sent"])
+
     def test_a_message_that_waits_for_its_quota_is_held(self) -> None:
         cluster = PagedCluster(CHAT, settings=Settings(repeat_s=2))
         cluster.lose(2)

@@ -209,5 +209,5 @@ class PagerTests(SynchronousTestCase):
         self.requests(5, ended("x"))
         self.now_s += GIVE_UP_S
         self.requests(1)
-        self.assertEqual(self.schedule.dropped, {"pager": 1})
+        self.assertEqual({key: len(ids) for key, ids in self.schedule.dropped.items()}, {"pager": 1})
         self.assertEqual(self.requests(5, opened("y")), ["ac"])

@@ -446,7 +446,7 @@ class PaceTests(ScheduleCase):
         self.tick(ended("x"), is_sent=False)
         self.now_s += GIVE_UP_S
         self.assertIsNone(self.tick())
-        self.assertEqual(self.schedule.dropped["chat"], 1)
+        self.assertEqual(len(self.schedule.dropped["chat"]), 1)
 
     def test_bad_news_does_not_wait_for_the_next_attempt(self) -> None:
         self.during(40, opened("x"), is_sent=False)

@@ -125,5 +125,5 @@ class _Transport:
     def report_sent(self, receiver: Named) -> None:
         pass
 
-    def report_dropped(self, receiver: Named, count: int) -> None:
+    def report_dropped(self, receiver: Named, incident_ids: list[str]) -> None:
         pass

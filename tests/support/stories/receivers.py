@@ -55,8 +55,8 @@ class Receivers:
     def report_sent(self, receiver: FakeReceiver) -> None:
         pass
 
-    def report_dropped(self, receiver: FakeReceiver, count: int) -> None:
-        raise AssertionError(f"{count} incidents were never sent to the {receiver.key}")
+    def report_dropped(self, receiver: FakeReceiver, incident_ids: list[str]) -> None:
+        raise AssertionError(f"{incident_ids} were never sent to the {receiver.key}")
 
 
 def _in_story_time(incident: Mapping) -> dict:

@@ -65,8 +65,8 @@ class Transport[R: Subscriber](Protocol):
     def report_sent(self, receiver: R) -> None:
         """Process a success after which no recipient of a receiver waits for another attempt."""
 
-    def report_dropped(self, receiver: R, count: int) -> None:
-        """Process the number of incidents that a receiver will never be told about."""
+    def report_dropped(self, receiver: R, incident_ids: Sequence[str]) -> None:
+        """Process the incidents that a receiver will never be told about."""
 
 
 class Clocks(NamedTuple):
@@ -239,9 +239,9 @@ class Dispatcher[R: Subscriber]:
     def _serve(self, term: _Term, receiver: R) -> None:
         """Report the incidents that were given up for a receiver, and start to send what is due for it."""
         schedule = term.schedules.of(receiver.key)
-        dropped_count = schedule.dropped.pop(receiver.key, 0)
-        if dropped_count:
-            self._transport.report_dropped(receiver, dropped_count)
+        dropped_ids = schedule.dropped.pop(receiver.key, None)
+        if dropped_ids:
+            self._transport.report_dropped(receiver, dropped_ids)
         message = schedule.take(receiver.key)
         if message is not None:
             self._deliveries[receiver.key] = _start(self._deliver(term, receiver, message))

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.incidents.response.faults import GROWTH
 from vizd.diagnosis.notify.alerts import create_alerts
 from vizd.diagnosis.notify.focus import focused
@@ -161,18 +162,29 @@ class Outbox:
         message = self._take_news(now_s, situation) or self._take_closing(now_s, situation)
         return message or self._take_acknowledgement(now_s, situation)
 
-    def find_holds(self, situation: Situation) -> list[Hold]:
-        """Return the messages that wait for a silence or a quota. Call it after ``take``."""
+    def find_holds(self, situation: Situation, versions: Mapping[str, Incident]) -> list[Hold]:
+        """Return the messages that wait for a silence or a quota. Call it after ``take``.
+
+        :param versions: the newest one of each open incident, by its id.
+        """
         waiting = [(notice, news, _OVER_QUOTA) for notice, news in self._over_quota]
-        for notice in self._notices.values() if situation.silences else ():
-            knowledge = self._knowledge(notice)
-            is_open = notice.level != ENDED and self._concerns(notice)
-            has_news = notice.stake.is_beyond(knowledge.confirmed) and not knowledge.is_sending
-            # A problem that was over in time stays muted after its silence.
-            if is_open and has_news and knowledge.is_muted and (silences := situation.name_silences(notice.nodes)):
+        for incident in versions.values() if situation.silences else ():
+            notice = self._notices.get(incident.id)
+            if notice is not None and (silences := self._name_silences(notice, incident, situation)):
                 waiting.append((notice, News.NEW, silences))
         cluster_name, names_ids = self._settings.cluster_name, self._settings.names_ids
         return [Hold(subject_of(notice, news, cluster_name, names_ids=names_ids), why) for notice, news, why in waiting]
+
+    def _name_silences(self, notice: Notice, incident: Incident, situation: Situation) -> str:
+        """Return the silences that hold back a page about an open incident; nothing if none does."""
+        knowledge = self._knowledge(notice)
+        if knowledge.is_sending or not self._concerns(notice):
+            return ""
+        if notice.stake.is_beyond(knowledge.confirmed):
+            return situation.name_silences(notice.nodes) if knowledge.is_muted else ""
+        # A further fault does not get into the stake while its silence lasts.
+        faults = notice.known.find_silenced(incident, situation.silenced)
+        return situation.name_silences([fault.node for fault in faults if fault.node is not None]) if faults else ""
 
     def finish(self, message: Message, now_s: float, *, is_sent: bool, retry_after_s: float) -> None:
         """Process the result of the message of ``take``.

@@ -5,7 +5,7 @@ with its schedule. Of the daemons of one Redis, the one with the lease writes th
 have the same series.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -194,5 +194,5 @@ class PageService(Service):
     def report_sent(self, receiver: _Prometheus) -> None:
         """Do nothing: the page is the report."""
 
-    def report_dropped(self, receiver: _Prometheus, count: int) -> None:
+    def report_dropped(self, receiver: _Prometheus, incident_ids: Sequence[str]) -> None:
         """Do nothing: the pages of these incidents expire."""

@@ -6,7 +6,6 @@ A ``Notice`` has the stake of an incident: its severity, the shards without writ
 There is no clock and no I/O here. Times are seconds since the Unix epoch, of a clock that does not jump.
 """
 
-from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -40,7 +39,7 @@ class Schedule:
 
     :ivar has_changed: there is something new to store. Whoever stores the ``snapshot`` resets it.
     :ivar has_pager: a receiver keeps an alert about lost data open. Set it if one of another schedule does.
-    :ivar dropped: the number of incidents whose end a receiver will never learn, by its key.
+    :ivar dropped: the ids of the incidents whose end a receiver will never learn, by its key.
     :ivar now_s: the time of the last call of ``advance``. It starts no earlier than the time of the stored state.
     """
 
@@ -67,7 +66,7 @@ class Schedule:
                 knowledge.acknowledging_ms = 0
 
         self.has_changed = True
-        self.dropped = Counter[str]()
+        self.dropped: dict[str, list[str]] = {}
         self.now_s = max(now_s, state.now_s)
         self._settings = settings
         self._state = state
@@ -254,7 +253,7 @@ class Schedule:
     def _drop(self, notice: Notice) -> None:
         for key, groups in self._groups.items():
             if not all(outbox.knows_end(notice) for outbox in groups.outboxes.values()):
-                self.dropped[key] += 1
+                self.dropped.setdefault(key, []).append(notice.incident_id)
         del self._state.notices[notice.id]
         self._versions.pop(notice.id, None)
         self._note_change()
@@ -402,7 +401,7 @@ class Schedule:
     def find_holds(self, receiver_key: str) -> list[Hold]:
         """Return the messages to a receiver that wait for a silence or a quota. Call it after ``take``."""
         outboxes = self._groups[receiver_key].outboxes.values()
-        return [hold for outbox in outboxes for hold in outbox.find_holds(self._situation)]
+        return [hold for outbox in outboxes for hold in outbox.find_holds(self._situation, self._versions)]
 
     def finish(
         self,

@@ -13,6 +13,7 @@ from vizd.diagnosis.notify.audience import EVERYONE
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.pace import MAX_RETRY_S
 from vizd.diagnosis.notify.receivers import Receiver
+from vizd.eventlog.deliveries import Subject
 from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.thread import NoThread, in_thread
 
@@ -79,12 +80,14 @@ class ThreadTransport:
         """Count a success after which no recipient waits for another attempt."""
         self._count(receiver, "sent")
 
-    def report_dropped(self, receiver: Receiver, count: int) -> None:
+    def report_dropped(self, receiver: Receiver, incident_ids: Sequence[str]) -> None:
         """Count and log incidents that a receiver will never be told about."""
+        count = len(incident_ids)
         self._count(receiver, "dropped", count)
         name = str(receiver)
+        described = name + _about([Subject(incident_id, "", "end") for incident_id in incident_ids])
         # With ``about``, the rate of these lines is limited for each receiver separately.
-        _logger.error("gave up sending {count} incidents to {receiver}", count=count, receiver=name, about=name)
+        _logger.error("gave up sending {count} incidents to {receiver}", count=count, receiver=described, about=name)
 
     async def send(self, receiver: Receiver, message: Message) -> Attempt:
         """Send a message, and return what has happened."""
@@ -94,7 +97,7 @@ class ThreadTransport:
                 return Attempt("it has been removed")
             attempt = self._result_of_overdue(receiver, message) or await self._attempt_in_thread(receiver, message)
         name = str(receiver)
-        about = _about(message)
+        about = _about(message.subjects or [Subject(message.incident_id, "", "end of a surplus alert")])
         if attempt.has_arrived:
             _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title + about)
         if attempt.error is not None:
@@ -142,15 +145,15 @@ class ThreadTransport:
             return Attempt(f"it has not answered within {SEND_TIMEOUT_S} s")
 
 
-def _about(message: Message) -> str:
+def _about(subjects: Sequence[Subject]) -> str:
     """Return the end of a log line, such as `` (page, incident node-dead.node-2.7)``."""
     named = [
         f"{subject.kind}, " + (f"incident {subject.incident}" if subject.incident else "about the daemon")
-        for subject in message.subjects[:_MAX_LOGGED_INCIDENTS]
+        for subject in subjects[:_MAX_LOGGED_INCIDENTS]
     ]
-    if len(message.subjects) > len(named):
-        named.append(f"{len(message.subjects) - len(named)} more")
-    return f" ({'; '.join(named) or f'closes a surplus alert, incident {message.incident_id}'})"
+    if len(subjects) > len(named):
+        named.append(f"{len(subjects) - len(named)} more")
+    return f" ({'; '.join(named)})"
 
 
 def _count_key(receiver: Receiver, result: _Result) -> tuple[str, str, str]:

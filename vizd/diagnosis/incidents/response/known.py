@@ -135,6 +135,13 @@ class Known(msgspec.Struct):
             news |= self._news_of_shards(incident, present, circumstances, has_new_cause=bool(unknown))
         return news
 
+    def find_silenced(self, incident: Incident, silenced: Silenced) -> set[Fault]:
+        """Return the faults that people do not know, and that would page without a silence."""
+        faults = {fault for fault in PresentFaults.of(incident).critical if fault.is_of_node or fault.is_loss}
+        if outage_size(incident) and not self.outage.size:
+            faults.add(OUTAGE)
+        return {fault for fault in faults if silenced.covers(fault) and not self.has(fault)}
+
     def accept(self, incident: Incident, circumstances: Circumstances, news: Collection[Fault] = ()) -> set[Fault]:
         """Take all that is wrong now as known, also what is too little for news, but nothing that is silenced.
 
