@@ -3,7 +3,8 @@
 import subprocess
 import sys
 
-from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VizctlCase, environment
 from tests.support.web.scripted_daemon import ScriptedDaemon
 from vizd.cli.table_text import next_steps
@@ -19,7 +20,7 @@ main()
 class TargetTests(VizctlCase):
     def test_another_daemon_on_the_grpc_port_of_the_url_is_left_alone(self) -> None:
         # The stats of a remote daemon, behind a tunnel with the same number as its HTTP port.
-        remote = self.daemon.get("/api/stats")[1] | {"process_id": "remote"}
+        remote = self.daemon.get("/api/stats")[1] | {"daemon_id": "remote"}
 
         def stats(_: str) -> object:
             return remote | {"http_port": int(tunnel.url.rpartition(":")[2])}
@@ -52,3 +53,23 @@ class TargetTests(VizctlCase):
     def test_the_hints_for_a_daemon_with_tls_have_its_grpc_port(self) -> None:
         *_, hint = next_steps("https://vizd.example:9090")
         self.assertIn("vizctl simulate --grpc vizd.example:9091 --ca FILE --publish-token-file FILE", hint)
+
+
+class LoadBalancerTests(VizctlCase):
+    def setUp(self) -> None:
+        server = RedisServer()
+        self.addCleanup(server.close)
+        self.daemon = Daemon(f"--redis-url={server.url}")
+        self.addCleanup(self.daemon.kill)
+        self.other = Daemon(f"--redis-url={server.url}")
+        self.addCleanup(self.other.kill)
+
+    def test_the_two_ports_may_lead_to_different_daemons_of_one_log(self) -> None:
+        of_other = self.other.get("/api/stats")[1] | {"grpc": self.daemon.get("/api/stats")[1]["grpc"]}
+
+        def stats(_: str) -> object:
+            return of_other | {"http_port": int(balancer.url.rpartition(":")[2])}
+
+        balancer = ScriptedDaemon(self, stats=[stats], operator=[{"has_operators": False}])
+        self.vizctl("--url", balancer.url, "silence", "1h")
+        self.assertEqual(len(self.daemon.get("/api/silences")[1]["silences"]), 1)

@@ -135,7 +135,7 @@ def grpc_target(options: CommonOptions, target: str, credentials: grpc.ChannelCr
         command = click.get_current_context().info_name
         raise click.UsageError(f"{command} needs the gRPC port of the daemon at --url: give it as --grpc HOST:PORT")
     try:
-        target, process_id = asyncio.run(_request_grpc_target(options))
+        target, daemon_id = asyncio.run(_request_grpc_target(options))
     except (DaemonError, ValueError, LookupError, TypeError) as error:
         exit_with_error(f"--url does not tell its gRPC port ({error}): give it as --grpc HOST:PORT")
     from vizd.client.operator_requests import is_port_of  # Imported here because it loads gRPC, which is slow.
@@ -143,7 +143,7 @@ def grpc_target(options: CommonOptions, target: str, credentials: grpc.ChannelCr
     # A tunnel such as ``ssh -L 9090:localhost:9090`` keeps the number of the HTTP port, and forwards no other.
     advice = "if --url is a tunnel, forward the gRPC port too, and give it as --grpc HOST:PORT"
     try:
-        is_same_daemon = is_port_of(process_id, target, credentials)
+        is_same_daemon = is_port_of(daemon_id, target, credentials)
     except DaemonError as error:
         exit_with_error(f"{error}; {advice}")
     if not is_same_daemon:
@@ -152,7 +152,7 @@ def grpc_target(options: CommonOptions, target: str, credentials: grpc.ChannelCr
 
 
 async def _request_grpc_target(options: CommonOptions) -> tuple[str, str]:
-    """Return the gRPC port that the daemon at ``--url`` names, and the id of its process.
+    """Return the gRPC port that the daemon at ``--url`` names, and its id.
 
     :raises ValueError: it has none, or its ports have other numbers on this machine.
     """
@@ -169,7 +169,7 @@ async def _request_grpc_target(options: CommonOptions) -> tuple[str, str]:
     listener = stats["grpc"]
     # The daemon may be in a container, so only an address of the loopback interface means the same here.
     host = "[::1]" if listener["interfaces"] == ["::1"] else "127.0.0.1"
-    return f"{host}:{listener['port']}", stats["process_id"]
+    return f"{host}:{listener['port']}", stats["daemon_id"]
 
 
 def _host_in(url: str) -> str | None:

@@ -15,7 +15,7 @@ from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError, grpc_reason
 from vizd.client.grpc_calls import SERVICE, call_daemon
 from vizd.client.tls_advice import VIZCTL_TERMS, TlsAdvice
-from vizd.util.process_id import health_name_of
+from vizd.util.daemon_id import health_name_of
 from vizd.wire.vizd_pb2 import (
     BeginSilenceRequest,
     BeginSilenceResponse,
@@ -69,12 +69,12 @@ def request_end_of_silences(target: str, token: Token | None, credentials: grpc.
     return response.count
 
 
-def is_port_of(process_id: str, target: str, credentials: grpc.ChannelCredentials | None) -> bool:
-    """Return whether a gRPC port belongs to the daemon that has this ``process_id`` in ``/api/stats``.
+def is_port_of(daemon_id: str, target: str, credentials: grpc.ChannelCredentials | None) -> bool:
+    """Return whether a gRPC port belongs to the daemon that has this ``daemon_id`` in ``/api/stats``.
 
     :raises DaemonError: the port does not answer.
     """
-    request = HealthCheckRequest(service=health_name_of(process_id))
+    request = HealthCheckRequest(service=health_name_of(daemon_id))
     try:
         call_daemon(target, _CHECK_HEALTH, request, HealthCheckResponse, token=None, credentials=credentials)
     except grpc.RpcError as error:

@@ -160,6 +160,7 @@ class _FileStatus:
             # A file has no tick, no gRPC port, no nodes and no archive.
             tick_late_s=0.0,
             tick_failures=0,
+            daemon_id="",
             grpc_hosts=(),
             grpc_port=0,
             http_port=0,

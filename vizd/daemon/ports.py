@@ -20,6 +20,7 @@ from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.server import ServerSettings
 from vizd.ingest.service import IngestService
+from vizd.util.daemon_id import new_daemon_id
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
@@ -62,6 +63,7 @@ def create_ingest(
         access=AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
         windows=WindowTimes(config.coalesce_ms, lambda: coalescer.seconds_to_next_tick),
         has_local_port=bool(config.watch and credentials.grpc),
+        daemon_id=new_daemon_id(None if shared is None else shared.log.epoch),
     )
     ingest = IngestService(
         registry=context.registry,

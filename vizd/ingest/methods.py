@@ -22,7 +22,7 @@ from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.reflection import REFLECTION_SERVICES, Reflection
 from vizd.ingest.registry import Registry
-from vizd.util.process_id import PROCESS_ID, health_name_of
+from vizd.util.daemon_id import health_name_of
 from vizd.wire import vizd_pb2
 
 __all__ = ["SERVICE", "ClusterCallbacks", "Methods"]
@@ -76,10 +76,10 @@ class Methods:
         if cluster.actions is not None:
             self._operator_calls = OperatorCalls(cluster.actions, ask_reactor, access_control.check_node_name)
 
-    async def start_serving(self) -> None:
+    async def start_serving(self, daemon_id: str) -> None:
         """Answer health checks with SERVING."""
         # The empty name stands for the whole server.
-        for name in ("", SERVICE, health_name_of(PROCESS_ID)):
+        for name in ("", SERVICE, health_name_of(daemon_id)):
             await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)
 
     async def stop_serving(self) -> None:

@@ -30,6 +30,7 @@ from vizd.ingest.refusal_log import RefusalCounter
 from vizd.ingest.registry import Registry
 from vizd.ingest.tls import ServerTls
 from vizd.ingest.token_refusal_marks import TokenRefusalMarks
+from vizd.util.daemon_id import new_daemon_id
 
 __all__ = ["LOCAL_HOST", "GrpcServer", "ServerSettings"]
 
@@ -54,6 +55,7 @@ class ServerSettings:
     :ivar access: the conditions for calls. By default, every client that can reach the port may call.
     :ivar windows: when the windows of the log end, for the nodes. By default, this is unknown.
     :ivar has_local_port: also open ``GrpcServer.local_port``, unless clients need a certificate.
+    :ivar daemon_id: by it, ``vizctl`` checks that the port belongs to the daemon that it has asked by HTTP.
     """
 
     hosts: Sequence[str]
@@ -62,6 +64,7 @@ class ServerSettings:
     access: AccessRules = field(default_factory=AccessRules)
     windows: WindowTimes = field(default_factory=WindowTimes)
     has_local_port: bool = False
+    daemon_id: str = field(default_factory=new_daemon_id)
 
 
 class GrpcServer:
@@ -160,7 +163,7 @@ class GrpcServer:
             self.local_port = _bind(self._server, LOCAL_HOST, port=0, tls=None)
         await self._server.start()
 
-        await self._methods.start_serving()
+        await self._methods.start_serving(settings.daemon_id)
         self._inbox.on_drained = lambda: self.call_soon(calls.resume_reading)
         self._marking_silent_nodes = asyncio.create_task(calls.mark_silent_nodes())
         return port

@@ -59,6 +59,7 @@ class IngestService(Service):
         :param refusal_log: counts and logs refused calls.
         :param node_ownership: claims nodes; ``None``: no other daemon shares the log.
         """
+        self.daemon_id = settings.daemon_id
         self.hosts = settings.hosts
         self.port = settings.port
         self.local_target: str | None = None

@@ -52,6 +52,7 @@ class StatsSource:
     traffic: Traffic
     tick_late_s: float
     tick_failures: int
+    daemon_id: str
     grpc_hosts: Sequence[str]
     grpc_port: int
     http_port: int
@@ -178,6 +179,7 @@ class DaemonStatus:
             traffic=self.clients.total_traffic(),
             tick_late_s=self.coalescer.late_s,
             tick_failures=self.coalescer.failures,
+            daemon_id=self.ingest.daemon_id,
             grpc_hosts=self.ingest.hosts,
             grpc_port=self.ingest.port,
             http_port=self.http_port,

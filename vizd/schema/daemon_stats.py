@@ -27,7 +27,6 @@ from vizd.schema.schema import (
     string_enum,
     with_description,
 )
-from vizd.util.process_id import PROCESS_ID
 
 __all__ = ["CLIENT_SCHEMA", "PUBLISHER_FIELDS", "STATS", "Statistic", "fields_schema", "read_fields"]
 
@@ -196,7 +195,12 @@ STATS = (
         "`interfaces` and `port` of the gRPC server",
         lambda daemon: {"interfaces": list(daemon.grpc_hosts), "port": daemon.grpc_port},
     ),
-    Statistic("process_id", STRING, "random; it changes with each start of the daemon", lambda _: PROCESS_ID),
+    Statistic(
+        "daemon_id",
+        STRING,
+        "random, and new with each start; but the daemons of one Redis share that of their log. Empty for a file",
+        lambda daemon: daemon.daemon_id,
+    ),
     Statistic(
         "http_port",
         integer(maximum=65535),
