@@ -99,6 +99,10 @@ class JoinedLineTests(SynchronousTestCase):
         for token in ("q7Zk2_VxR9mLc4Tw-hB1yN", "3f9a0c47be12d58e60aa71", "xkqzvbwtrplmnfghdjcsoa"):
             self.assertIn("second token", str(self.assertRaises(ValueError, self.read, f"Ana{token} Bo")))
 
+    def test_long_names_with_many_consonants_are_valid(self) -> None:
+        for name in ("ChristophSchwarzschild", "christoph-schwartzkopf", "bernd@schmidt-frischfleischwerk.de"):
+            self.assertEqual(self.read(name).name_of(f"Bearer {ANA}"), name)
+
     def test_long_names_of_scripts_are_valid(self) -> None:
         for name in ("GitHub-Actions-Deploy-2", "GitHubActionsDeployBot2", "svc-cicd-prd-kv-mgmt-01"):
             self.assertEqual(self.read(name).name_of(f"Bearer {ANA}"), name)

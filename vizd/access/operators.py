@@ -20,6 +20,8 @@ _JOINT = re.compile("(?=[a-z][A-Z0-9]|[0-9][A-Za-z]|[A-Z][0-9]|[A-Z][A-Z][a-z])"
 _RANDOM_JOINTS = 7
 """The shortest token has about 11 of these, and a name such as ``GitHubActionsDeployBot2`` 5."""
 _SYLLABLE = re.compile("[aeiouy]+", re.IGNORECASE)
+_ONE_SOUND = re.compile("sch|[cpst]h|[crs]z", re.IGNORECASE)
+"""Counts as one letter, or a name such as ``ChristophSchwarzschild`` would have too many."""
 _MAX_LETTERS_IN_SYLLABLE = 5
 """On average. Names have about three, and random letters five or more."""
 _LONG_TOKEN_CHARS = 32
@@ -102,7 +104,7 @@ def _contains_token(name: str) -> bool:
 def _looks_random(text: str) -> bool:
     if len(set(text)) == 1:
         return False
-    letter_count = sum(map(str.isalpha, text))
+    letter_count = sum(map(str.isalpha, _ONE_SOUND.sub("x", text)))
     is_pronounceable = letter_count <= _MAX_LETTERS_IN_SYLLABLE * len(_SYLLABLE.findall(text))
     # Names such as ``svc-cicd-prd-mgmt`` have few vowels, too.
     has_parts = text.count("-") + text.count("_") > 1
