@@ -28,6 +28,12 @@ SETTINGS = """
 include-path-regex = "^/api/(history|cluster|timeline|coverage|incidents|availability|storage(/.+)?)$"
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "503"]
 
+# These also name an incident, or a list of nodes, none of which may be empty.
+[[operations]]
+include-path = ["/api/notifications", "/api/ok-to-stop"]
+checks.positive_data_acceptance.expected-statuses = ["200", "400", "404", "503"]
+warnings = false
+
 [[operations]]
 include-path = "/api/export"
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "410", "503"]
