@@ -104,5 +104,6 @@ class JoinedLineTests(SynchronousTestCase):
             self.assertEqual(self.read(name).name_of(f"Bearer {ANA}"), name)
 
     def test_long_names_of_scripts_are_valid(self) -> None:
-        for name in ("GitHub-Actions-Deploy-2", "GitHubActionsDeployBot2", "svc-cicd-prd-kv-mgmt-01"):
+        generated = ("norikv-operator-7f9c8d5b6-x2k4p", "terraform-20270108113000000001", "svc-k8s-eu1a-ec2-n8n-p01")
+        for name in ("GitHub-Actions-Deploy-2", "GitHubActionsDeployBot2", "svc-cicd-prd-kv-mgmt-01", *generated):
             self.assertEqual(self.read(name).name_of(f"Bearer {ANA}"), name)

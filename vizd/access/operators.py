@@ -14,6 +14,7 @@ MAX_NAME_CHARACTERS = 64
 """A name is a part of one line on the page, in a chat and in ``vizctl status``."""
 
 _HEX_TOKEN = re.compile(rf"[0-9a-f]{{{MIN_TOKEN_CHARS}}}", re.IGNORECASE)
+_NO_HEX_LETTER = re.compile("[g-z]")
 _LONG_WORD = re.compile(rf"[A-Za-z0-9_-]{{{MIN_TOKEN_CHARS},}}")
 _JOINT = re.compile("(?=[a-z][A-Z0-9]|[0-9][A-Za-z]|[A-Z][0-9]|[A-Z][A-Z][a-z])")
 """Matches where a new word or number begins without a separator."""
@@ -105,9 +106,12 @@ def _looks_random(text: str) -> bool:
     if len(set(text)) == 1:
         return False
     letter_count = sum(map(str.isalpha, _ONE_SOUND.sub("x", text)))
-    is_pronounceable = letter_count <= _MAX_LETTERS_IN_SYLLABLE * len(_SYLLABLE.findall(text))
+    is_pronounceable = letter_count <= _MAX_LETTERS_IN_SYLLABLE * max(1, len(_SYLLABLE.findall(text)))
     # Names such as ``svc-cicd-prd-mgmt`` have few vowels, too.
     has_parts = text.count("-") + text.count("_") > 1
+    # Programs make names such as ``operator-7f9c8d5b6-x2k4p``. A token with parts has capitals, or is a UUID.
+    if has_parts and text.islower() and _NO_HEX_LETTER.search(text):
+        return False
     return len(_JOINT.findall(text)) >= _RANDOM_JOINTS or not (is_pronounceable or has_parts)
 
 
