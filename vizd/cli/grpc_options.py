@@ -166,6 +166,8 @@ async def _request_grpc_target(options: CommonOptions) -> tuple[str, str]:
     if own_port != used_port:
         # A container or a tunnel maps the ports, so the number of the gRPC port may be that of another daemon here.
         raise ValueError(f"port {used_port} is forwarded to port {own_port}")
+    if "daemon_id" not in stats:
+        raise ValueError("its daemon is older than this vizctl")
     listener = stats["grpc"]
     # The daemon may be in a container, so only an address of the loopback interface means the same here.
     host = "[::1]" if listener["interfaces"] == ["::1"] else "127.0.0.1"
