@@ -1,12 +1,17 @@
 """Acknowledging and silencing on the page."""
 
 import functools
+import re
 import signal
 import time
+from typing import Any
+from urllib.error import HTTPError
 
 from selenium.webdriver import Keys
 
+from tests.support.events.decoded import event_json
 from tests.support.page.axe import violations
+from tests.support.page.breaks import HANGS, set_break, visit_with_break
 from tests.support.page.case import STOPPED_SERVER, DeadNodeCase, PageTestCase
 from tests.support.page.chromium import Page
 from tests.support.page.on_call import ANA, BEN, BEN_NAME, VIEWER, Night, is_in_sight, sign_in
@@ -19,6 +24,28 @@ _CHECKED = (
 )
 _TYPED = "return document.querySelector('#action[open] [type=text]').value"
 _FOCUS = "return document.activeElement.id"
+_UPGRADE = """
+const plainFetch = fetch, plainNow = performance.now.bind(performance);
+window.checks = 0;
+window.fetch = async (url, options) =>
+    options.method === "HEAD" ? new Response(null, {headers: {ETag: `new ${checks++}`}}) : plainFetch(url, options);
+performance.now = () => plainNow() + 600_000;
+"""
+"""The daemon serves another page, and the next check for that is due."""
+_RECORD_WHO = """
+window.said = new Set();
+const who = document.querySelector("#who"), plainFetch = fetch;
+const frames = async () => { for (const _ of Array(30)) await new Promise(requestAnimationFrame) };
+window.fetch = async (url, options) => {
+    if (String(url).includes("api/operator") && !document.querySelector("#token[open]")) {
+        await frames();
+        if (who.textContent) said.add(who.textContent);
+    }
+    return plainFetch(url, options);
+};
+new MutationObserver(() => who.textContent && said.add(who.textContent)).observe(who, {childList: true});
+"""
+"""After a sign-in, delays the answer about the operator, and notes what the page says."""
 
 
 @functools.cache
@@ -98,7 +125,9 @@ class ActionTests(NightCase):
         self.assertEqual(violations(page), [])
         page.press(Keys.TAB, Keys.TAB, Keys.ENTER, Keys.TAB, Keys.ENTER)
         page.wait_for("the story has it", lambda: "Ana withdrew the acknowledgement" in page.text(".steps"))
-        self.assertEqual((page.text("#acknowledged"), self.night.acknowledgement()), ("", None))
+        # The story also has the actions of other tests.
+        page.wait_for("it is withdrawn", lambda: not page.text("#acknowledged"))
+        self.assertIsNone(self.night.acknowledgement())
         page.wait_for("the focus is not lost", lambda: page.run(_FOCUS) == "story-body")
 
     def test_a_double_tap_makes_one_silence_of_the_nodes_of_the_incident_and_end_ends_it(self) -> None:
@@ -149,6 +178,105 @@ class ActionTests(NightCase):
         self.assertEqual((page.run(_TYPED), page.box(SUBMIT), page.text("#notice")), ("typed", box, ""))
         page.wait_for("the planned ones are listed", lambda: len(page.find("#silences li")) == 20)
         self.assertRegex(page.text("#silences li"), rf"will be silenced from .+ until .+ by {BEN_NAME} \(r\)")
+
+    def wait_for_status(self, page: Page, text: str) -> None:
+        page.wait_for(f"the form says {text!r}", lambda: text in page.text(STATUS), 20)
+
+    def test_a_form_says_what_it_replaces_and_a_change_needs_another_tap(self) -> None:
+        path = f"/api/incidents/{self.night.incident_id}/acknowledgement"
+        page = self.open_as(ANA)
+        page.shown("#acknowledge").click()
+        self.night.ask(path, "POST", note="on it")
+        self.wait_for_status(page, f"Changed since this form opened: Acknowledged by {BEN_NAME}")
+        self.assertRegex(page.text("#action-effect"), rf"^This replaces: Acknowledged by {BEN_NAME} at .+ \(on it\)\.")
+        page.double_tap(SUBMIT, between=lambda: "Tap again" in page.text(STATUS))
+        self.assertEqual((self.night.acknowledgement()["by"], len(page.find("#action[open]"))), (BEN_NAME, 1))
+        page.shown(SUBMIT).send_keys(Keys.ENTER)
+        page.wait_for("it is replaced", lambda: "by Ana" in page.text("#acknowledged"))
+
+        page.shown("#withdraw").click()
+        self.assertIn("Acknowledged by Ana", page.text("#action-effect"))
+        self.night.ask(path, "POST", note="newer")
+        self.wait_for_status(page, "(newer)")
+        page.shown(SUBMIT).send_keys(Keys.ENTER)
+        self.wait_for_status(page, "Tap again")
+        self.assertEqual(self.night.acknowledgement()["note"], "newer")
+        page.press(Keys.ENTER)
+        page.wait_for("it is withdrawn", lambda: not page.text("#acknowledged"))
+
+    def test_the_daemon_refuses_to_replace_a_silence_that_the_page_has_not_seen(self) -> None:
+        self.forgiven += r"|\b409\b"
+        page = self.open_as(BEN)
+        visit_with_break(page, page.driver.current_url, ["GET /api/silences"], HANGS)
+        page.shown("#silence").click()
+        long_one = self.night.ask("/api/silences", "POST", duration_ms=72 * HOUR_MS, nodes=[3], reason="three days")
+        page.press(Keys.ENTER)
+        self.wait_for_status(page, "Not done: this would replace another silence of yours")
+        set_break(page)
+        self.wait_for_status(page, "(three days). Tap again")
+        self.assertRegex(page.text("#action-effect"), r"^This replaces your silence until .+ UTC \(three days\)")
+        self.assertNotIn("still apply", page.text("#action-effect"))
+        self.assertEqual(self.night.silences(), [long_one])
+        page.press(Keys.ENTER)
+        page.wait_for("it is replaced", lambda: "This replaces your earlier silence" in page.text("#notice"))
+
+    def test_the_daemon_checks_what_a_caller_has_seen(self) -> None:
+        path = f"/api/incidents/{self.night.incident_id}/acknowledgement"
+        made = self.night.ask(path, "POST", replaces=None, severity="critical")
+        of_node_3 = {"duration_ms": HOUR_MS, "nodes": [3]}
+        for target, method, body, status in (
+            (path, "POST", {"replaces": None}, 409),
+            (path, "DELETE", {"replaces": made["at_ms"] - 1}, 409),
+            (path, "POST", {"replaces": made["at_ms"], "severity": "warning"}, 409),
+            (path, "POST", {"severity": "bad"}, 400),
+            (path, "POST", {"replaces": "Ben"}, 400),
+            ("/api/silences", "POST", of_node_3 | {"replaces": "gone"}, 409),
+            ("/api/silences", "POST", of_node_3 | {"severity": None}, 409),
+        ):
+            with self.assertRaises(HTTPError, self.night.ask, target, method, **body) as refusal:
+                self.assertEqual(refusal.code, status, body)
+        self.assertEqual((self.night.acknowledgement(), self.night.silences()), (made, []))
+        self.night.ask("/api/silences", "POST", duration_ms=HOUR_MS, nodes=[1], replaces=None, severity=None)
+
+    def test_a_long_note_is_not_cut_and_an_upgrade_waits_for_the_form(self) -> None:
+        page = self.open_as(ANA)
+        page.wait_for("the version is noted", lambda: page.count_requests("main.min.js") > 1)
+        page.shown("#acknowledge").click()
+        page.command("Input.insertText", text="x" * 201)
+        page.press(Keys.ENTER)
+        self.assertEqual(page.run(_TYPED), "x" * 201)
+        self.assertIn("201 of 200 characters", page.text("#action[open]"))
+        page.run(_UPGRADE)
+        page.wait_for("it has seen the new version", lambda: page.run("return window.checks") >= 2)
+        page.press(Keys.BACKSPACE)
+        self.assertEqual((page.run(_TYPED), page.run("return window.checks") >= 2), ("x" * 200, True))
+        page.press(Keys.ENTER)
+        page.wait_for("it is loaded again", lambda: page.run("return window.checks") is None)
+        self.assertEqual(self.night.acknowledgement()["note"], "x" * 200)
+
+    def test_on_a_phone_the_header_leads_to_a_silence_also_in_the_past(self) -> None:
+        page = self.open_as(ANA, width=360, height=640)
+        page.shown("#play").click()
+        page.wait_for("it is in the past", lambda: page.part("headline").startswith("At "))
+        self.night.ask("/api/silences", "POST", duration_ms=HOUR_MS, nodes=[1])
+        page.wait_for("it is listed", lambda: re.search(r"^Now: .+ until [\d :-]+ UTC by", page.text("#silences")), 30)
+        for text in ("now: 1 silence is active", "are silenced until"):
+            page.wait_for("the header has it", lambda text=text: text in page.text("#second a"))
+            page.shown("#second a").click()
+            page.wait_for("its button is in sight", lambda: is_in_sight(page, "#silences button"))
+            page.run("document.querySelector('#header-button').click()")
+
+    def test_an_operator_is_never_called_a_viewer_and_keeps_the_focus(self) -> None:
+        page = self.open_as(VIEWER)
+        page.run(_RECORD_WHO)
+        page.shown("#sign-in-to-act").send_keys(Keys.ENTER)
+        page.press("?", Keys.ENTER)
+        page.wait_for("it says why", lambda: "A token is made of" in page.text("#token"))
+        page.press(Keys.BACKSPACE, ANA)
+        self.assertNotIn("A token is made of", page.text("#token"))
+        page.press(Keys.ENTER)
+        page.wait_for("the focus is on the next step", lambda: page.run(_FOCUS) == "acknowledge", 20)
+        self.assertEqual(page.run("return [...said]"), ["Signed in as Ana."])
 
     def test_the_past_offers_actions_for_the_open_incident_and_says_that_they_apply_now(self) -> None:
         page = self.open_as(ANA)
@@ -212,6 +340,7 @@ class FailureTests(NightCase):
         page.shown(f"{SUBMIT} + button").click()
         sign_in(page, BEN)
         page.wait_for("it is signed in", lambda: page.text("#who") == "Signed in as Ben." and page.mode == "live")
+        page.wait_for("the error is gone", lambda: "viewer" not in page.text(STATUS), 20)
         page.shown(SUBMIT).click()
         page.wait_for("it is acknowledged", lambda: "(typed)" in page.text("#acknowledged"))
 
@@ -248,6 +377,29 @@ class FailureTests(NightCase):
         page.press(Keys.ESCAPE)
         page.shown("#all-incidents").click()
         page.wait_for("the list does not know the end", lambda: page.text(".incident .lasted") == "no end seen")
+
+
+class ManyNodesTests(NightCase):
+    def setUp(self) -> None:
+        self._pages = []
+        self.night = Night(is_reading_open=True)
+        self.addCleanup(self.night.close)
+
+    def test_the_form_for_more_than_64_nodes_says_so_and_chooses_nothing(self) -> None:
+        self.daemon = self.night.daemon
+        self.tell(self.connect(4, "witness"), *(event_json("Swim.Confirm", node=number) for number in range(10, 79)))
+        self.daemon.wait_until(lambda: any(len(each["nodes"]) > 64 for each in self.incidents()))
+        [large] = (each for each in self.incidents() if len(each["nodes"]) > 64)
+        page = self.open(f"/?incident={large['id']}")
+        page.shown("#sign-in").click()
+        sign_in(page, ANA)
+        page.wait_for("it has all nodes", lambda: page.find("#raster:not([hidden])"))
+        page.shown("#silence").click()
+        self.assertIn(f"at most 64 nodes, and this incident has {len(large['nodes'])}", page.text("#action-effect"))
+        self.assertEqual(page.run(_CHECKED), [])
+
+    def incidents(self) -> list[dict[str, Any]]:
+        return self.night.ask("/api/incidents")["incidents"]
 
 
 class WithoutOperatorsTests(DeadNodeCase):

@@ -125,21 +125,21 @@ class LongNamesTests(PageTestCase):
             page.wait_for(f"step {number}", lambda number=number: page.text(_CURRENT_STEP) == number)
             ActionChains(page.driver).key_down(Keys.SHIFT).send_keys(Keys.RIGHT).key_up(Keys.SHIFT).perform()
 
-    def test_the_wall_shortens_only_the_names_that_do_not_fit_and_does_not_write_them_again(self) -> None:
+    def test_the_wall_shortens_no_dead_node_and_does_not_write_names_again(self) -> None:
         page = self.open_file("outage_six", "/?wall", "#wall [data-bar=no]", 1920, 1080)
         page.wait_for("the deaths are shown", lambda: len(page.find("#wall .tiles [data-down]")) == 2)
         whole = [f"norikv-prod-eu-{number}" for number in range(6)]
         short = [f"…prod-eu-{number}" for number in range(6)]
-        self.assertEqual(page.run(_TEXTS, "#wall .tiles b"), [whole[0], *short[1:3], *whole[3:]])
+        self.assertEqual(page.run(_TEXTS, "#wall .tiles b"), whole)
         self.assertEqual(page.run(_TEXTS, "#wall .bars .name"), ["No writes", *short])
         self.assertEqual(page.run(_CUT, "#wall .tiles b, #wall .bars .name"), [])
         page.run(
-            "getSelection().setBaseAndExtent(...[0, 6].flatMap(at => [arguments[0].firstChild, at]))",
+            "getSelection().setBaseAndExtent(...[0, 6].flatMap(at => [arguments[0].firstChild.firstChild, at]))",
             page.find("#wall .tiles b")[1],
         )
         page.resize(1920, 1000)
         page.wait_for("the wall is drawn again", lambda: 0 < page.run(_HEADLINE) < 104)
-        self.assertEqual(page.run("return getSelection().toString()"), "…prod-")
+        self.assertEqual(page.run("return getSelection().toString()"), "norikv")
 
     def test_the_headline_of_the_wall_shrinks_until_it_is_whole_and_grows_back(self) -> None:
         page = self.open_file("partition_eu", "/?wall", "#wall h1 .rest", 1920, 1080)

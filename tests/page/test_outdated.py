@@ -6,6 +6,7 @@ from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.select import Select
 
 from tests.support.events.decoded import event_json
 from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
@@ -195,6 +196,20 @@ class NewLogTests(ThreeNodesCase):
         page.wait_for("it is empty", lambda: page.mode == "empty")
         self.assertEqual(page.find("#blocks button"), [])
 
+    def test_a_chosen_incident_and_a_filter_for_a_node_end_with_their_log(self) -> None:
+        self.forgiven += "|status of 404"
+        page, proxy = self.open_with_incident()
+        page.shown("#blocks button").click()
+        page.press("i")
+        Select(page.shown(".incident-filter select")).select_by_value("3")
+        page.wait_for("the URL has the choice", lambda: "incident" in query(page))
+        self.restart_with_an_empty_log(proxy)
+        self.tell(self.connect(7, "node-7"), alive(7))
+        proxy.release(self.daemon.http_port)
+        page.wait_for("it says so", lambda: "be shown: there is no incident" in page.text("#archive-note"), 30)
+        page.wait_for("the filter is dropped", lambda: "Node 3 is gone" in page.text("#notice"), 20)
+        page.wait_for("the URL has no choice", lambda: "incident" not in query(page))
+
     def test_the_label_of_a_simulation_ends_with_its_log(self) -> None:
         self.daemon = self.start_daemon()
         cluster = self.start_cluster("--nodes=3", "--shards=3", "--rate=10")
@@ -219,3 +234,17 @@ class NewLogTests(ThreeNodesCase):
         proxy.release(self.daemon.http_port)
         page.wait_for("the new leader is shown", lambda: page.leads("7", shard=1) and page.mode == "live")
         self.assertEqual([row.get_attribute("data-node") for row in page.find("#rows .row")], ["7"])
+
+
+class PointerTests(ThreeNodesCase):
+    def test_a_mouse_that_rests_near_the_present_sees_a_node_die(self) -> None:
+        page = self.open("/?window=20s")
+        page.wait_for("the nodes are shown", lambda: page.text("#rows [data-node='2'] .status") == "up")
+        box = page.box("#timeline-plot")
+        # The plots end where the time line does.
+        x, y = box["right"] - 20, page.box("#rows")["y"] + 30
+        page.command("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+        page.wait_for("it points", lambda: page.text("#values-note") == "At pointer")
+        self.kill(2)
+        page.wait_for("its row says so", lambda: page.text("#rows [data-node='2'] .status") == "dead", 20)
+        self.assertEqual(page.text("#values-note"), "At pointer")

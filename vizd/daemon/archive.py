@@ -54,14 +54,25 @@ def create_archive(
     if directory is None:
         return None
 
-    async def write(file: BytesIO, from_ms: int, to_ms: int | None, flush: Callable[[], Awaitable[None]]) -> None:
+    async def write(
+        file: BytesIO, incident_id: str, from_ms: int, to_ms: int | None, flush: Callable[[], Awaitable[None]]
+    ) -> None:
         async def before_each_slice() -> None:
             await flush()
             await stream.read_scheduler.schedule_read()
 
         url = config.public_url or ""
         try:
-            await write_file(all_parts(), file, from_ms, to_ms, wait=before_each_slice, url=url, rank=Rank.ARCHIVE)
+            await write_file(
+                all_parts(),
+                file,
+                from_ms,
+                to_ms,
+                wait=before_each_slice,
+                url=url,
+                rank=Rank.ARCHIVE,
+                incident_id=incident_id,
+            )
         except NoWindows as error:
             raise OSError(str(error)) from None
 

@@ -34,6 +34,7 @@ type Steps[T] = Generator[None, None, T]
 class _Header(msgspec.Struct):
     """The part of a file's header that is needed here."""
 
+    incident: str | None = None
     log: LogHeader | None = None
 
 
@@ -41,6 +42,7 @@ class FileContent:
     """The chunks of a file, by their use.
 
     :ivar header: ``None``: the file has no folds (the saved results of its daemon), or its header is damaged.
+    :ivar incident_id: that of the incident for which the file was saved, if it names one.
     :ivar log: the complete blocks of windows. A block is an ``index`` chunk with the ``windows`` chunks after it.
     :ivar keyframes: the pieces of the saved folds, by position and part.
     :ivar accounts: the notifications about each incident, by its id.
@@ -51,6 +53,7 @@ class FileContent:
         """:param max_bytes: the limit for ``use_memory``."""
         self.reader = reader
         self.header: LogHeader | None = None
+        self.incident_id: str | None = None
         self.log = FileLog(bytes(EPOCH_BYTES), START)
         self.keyframes: dict[Position, dict[str, list[bytes]]] = defaultdict(lambda: defaultdict(list))
         self.accounts: dict[str, Account] = {}
@@ -105,6 +108,7 @@ class FileContent:
         match chunk.head.kind:
             case "header" if self.header is None:
                 headers = self.items(chunk, _Header)
+                self.incident_id = headers[0].incident if headers else None
                 if headers and headers[0].log is not None:
                     self.header = headers[0].log
                     self.log = FileLog(self.header.epoch, self.header.before)

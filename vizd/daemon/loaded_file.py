@@ -105,6 +105,7 @@ def _file_info(log: FileLog, folds: Folds, content: FileContent, *, exact: bool)
         to_ms=log.latest_ms,
         exact=exact,
         damage=content.reader.damage,
+        incident=content.incident_id,
         simulated_nodes=sorted(number for number, node in nodes.items() if is_simulated(node.incarnation)),
     )
 

@@ -96,7 +96,7 @@ class OpenedFile(MultiService):
             max_clients=MAX_CLIENTS,
             file=loaded.info,
         )
-        status = _FileStatus(loaded.log, stream.clients, admission)
+        status = _FileStatus(loaded.log, stream.clients, admission, loaded.info.simulated_nodes)
         metrics = Exposition(ClusterCollector(loaded.log, folds, present, Tally()))
         stop_answers = cache(lambda: StopAnswers(folds.cluster, folds.insight.open_findings(), present, sample=None))
         parts = create_parts(stream, folds, present, status, metrics, lambda listener: listener(stop_answers()))
@@ -136,8 +136,9 @@ class OpenedFile(MultiService):
 class _FileStatus:
     """The ``Status`` of a file. It is always healthy and ready, and receives no events."""
 
-    def __init__(self, log: ILog, clients: Clients, admission: Admission) -> None:
+    def __init__(self, log: ILog, clients: Clients, admission: Admission, simulated_nodes: list[int]) -> None:
         self._admission = admission
+        self._simulated_nodes = simulated_nodes
         self.cluster_name: str | None = None
         self._log = log
         self._clients = clients
@@ -167,6 +168,7 @@ class _FileStatus:
             inbox=Inbox(),
             totals=Totals(),
             streams=(),
+            simulated_nodes=self._simulated_nodes,
             archive=None,
         )
         return read_fields(STATS, source)

@@ -29,7 +29,7 @@ class SimulationGuard:
         self._members = folds.cluster.members
         self._publishers = folds.publishers
         self._has_warned = False
-        self._simulated_nodes = self._find_simulated_nodes()
+        self._simulated_nodes = self._members.simulated_nodes()
         self._is_mixed = bool(self._simulated_nodes) and self._has_real_member()
 
     def divide_tick(self, messages: Sequence[ReceivedMessage]) -> list[Sequence[ReceivedMessage]]:
@@ -54,14 +54,11 @@ class SimulationGuard:
         if self._members.have_changed:
             # Real nodes can replace all simulated ones in a single window. The simulated shards then remain.
             had_simulation = bool(self._simulated_nodes)
-            self._simulated_nodes = self._find_simulated_nodes()
+            self._simulated_nodes = self._members.simulated_nodes()
             self._is_mixed = (had_simulation or bool(self._simulated_nodes)) and self._has_real_member()
         if self._is_mixed and not self._has_warned:
             self._has_warned = True
             self._warn()
-
-    def _find_simulated_nodes(self) -> list[int]:
-        return [node for node, member in self._members.evidence.items() if is_simulated(member.incarnation)]
 
     def _has_real_member(self) -> bool:
         real_nodes = self._publishers.real_nodes()

@@ -64,6 +64,7 @@ class IncidentWriter:
         unknown: Iterable[int],
         coverage: Mapping[str, Any],
         log: object = None,
+        incident: str | None = None,
     ) -> None:
         """Write everything before the state. ``docs/reference/incident-file.md`` has the details of the values.
 
@@ -75,6 +76,7 @@ class IncidentWriter:
         :param unknown: the nodes without an open stream at ``from_ms``.
         :param coverage: the times in which events of nodes are missing.
         :param log: a ``LogHeader``, if the file will have an index and keyframes.
+        :param incident: the id of the incident for which the file is saved.
         """
         write_file_header(self._file)
         header: dict[str, object] = {
@@ -88,6 +90,8 @@ class IncidentWriter:
         }
         if log is not None:
             header["log"] = log
+        if incident is not None:
+            header["incident"] = incident
         self._write_chunk("header", [header])
         self._write_chunk("coverage", [coverage])
 

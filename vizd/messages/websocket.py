@@ -50,6 +50,7 @@ class FileInfo(msgspec.Struct, frozen=True, kw_only=True):
     exact: Annotated[bool, "false: the file has no verdicts of its daemon, so they are inferred from its events"]
     damage: Annotated[list[str], "what is damaged or missing in the file"]
     simulated_nodes: Annotated[list[int], IF_SET, "the nodes that are simulated at its end; missing without any"] = []
+    incident: Annotated[str | None, IF_SET, "the `id` of the incident for which it was saved, if it names one"] = None
 
     def fields(self) -> dict[str, Any]:
         """Return the fields that clients receive."""

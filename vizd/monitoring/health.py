@@ -43,6 +43,7 @@ class StatsSource:
     :ivar inbox: the received events that wait for the next tick.
     :ivar totals: the counts of the events of all nodes since the start.
     :ivar streams: the open streams of nodes, copied in one step, because another thread changes them.
+    :ivar simulated_nodes: the members that are simulated, also those that are down.
     :ivar refusals: the number of refused requests, by error code.
     """
 
@@ -59,6 +60,7 @@ class StatsSource:
     inbox: Inbox
     totals: Totals
     streams: Sequence[Stream]
+    simulated_nodes: Sequence[int]
     refusals: Mapping[str, int]
     archive: Archive | None
     cluster_name: str | None
@@ -186,6 +188,7 @@ class DaemonStatus:
             inbox=self.inbox,
             totals=self.registry.totals,
             streams=self.registry.node_streams(),
+            simulated_nodes=self.insight.cluster.members.simulated_nodes(),
             refusals=self.admission.refusals,
             archive=self.archive,
             cluster_name=self.cluster_name,

@@ -37,8 +37,10 @@ export class PageState {
   selection = {};
   /** @type {Sizes} the sizes of the plots, from the first frame on */
   sizes;
-  /** @type {Omit<Model["nodes"][number], "leads" | "side" | "fault">[]} the nodes at the time that is pointed at; empty if there is none */
+  /** @type {(Omit<Model["nodes"][number], "leads" | "side"> & {isPending: boolean})[]} the nodes at the time that is pointed at; empty if there is none */
   readouts;
+  /** @type {() => number | undefined} returns that time */
+  timeAtPointer;
   /** @type {number} the start of the buffer; undefined: it is empty, or not known yet */
   oldestAt;
   /** @type {string} the measure that the user has chosen for the plots */
@@ -49,6 +51,10 @@ export class PageState {
   stats;
   /** The versions of the nodes, as of the last time that any was connected. */
   nodeVersions = [];
+  /** The members that are simulated, also those that are down. */
+  simulatedNodes = [];
+  /** The id of the chosen incident, once the daemon has answered that it has one which the page lacks, as in its archive. */
+  absentChoice;
   /** The reasons why the daemon is not healthy. */
   degraded = [];
   /** Whether the statuses of the whole buffer have arrived. */
@@ -72,6 +78,14 @@ export class PageState {
   /** Who is signed in, and whether the daemon has operators. */
   get operator() {
     return this.fetches.onCall.operator;
+  }
+
+  /** The silences that are active or planned now, whatever time is shown; none if the page can't know them. */
+  get silences() {
+    const { now } = this.time;
+    if (this.isOutOfDate) return [];
+    const pending = this.fetches.onCall.silences.filter(({ until_ms }) => until_ms > now);
+    return pending.map((each) => ({ ...each, isPlanned: each.isPlanned && each.from_ms > now }));
   }
 
   /** Whether an operator could act here. An action applies to the present, which a file and old data do not show. */
@@ -140,12 +154,12 @@ export class PageState {
   /** What the page says about nodes that are not real; empty if all are. */
   get originText() {
     if (this.endedRecording) return ORIGINS[NODE_VERSIONS.replay];
-    const simulated = this.time.file?.simulated_nodes?.length;
-    if (simulated)
-      return simulated < this.nodeLabels.nodes.length ? "Partly simulated" : ORIGINS[NODE_VERSIONS.simulator];
     const version = this.nodeVersions.find((each) => Object.hasOwn(ORIGINS, each));
-    if (!version) return "";
-    return this.nodeVersions.every((each) => each === version) ? ORIGINS[version] : `Partly ${version}`;
+    if (version) return this.nodeVersions.every((each) => each === version) ? ORIGINS[version] : `Partly ${version}`;
+    // Only a node that is connected has a version.
+    const { length } = this.time.file?.simulated_nodes ?? this.simulatedNodes;
+    if (!length) return "";
+    return length < this.members.length ? "Partly simulated" : ORIGINS[NODE_VERSIONS.simulator];
   }
 
   /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
@@ -317,7 +331,9 @@ export class PageState {
   /** The incident that the page shows: the selected one, or the worst one at the shown time. In its newest version. */
   get incident() {
     const { incidents } = this.store;
-    if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
+    const id = this.selection.incident;
+    // An incident that can't be shown must not hide the present one.
+    if (id !== undefined && (id !== this.absentChoice || incidents.get(id))) return incidents.get(id);
     const { incidentsThen, summary } = this;
     let found = worstOf(incidentsThen, summary?.title);
     // When a problem returns, the summary names it before its incident, which is still open, has the new step.

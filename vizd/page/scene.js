@@ -12,9 +12,11 @@ import { Controls } from "./frame/controls.js";
 import { Desktop } from "./frame/desktop.js";
 import { Empty } from "./frame/empty.js";
 import { Header } from "./frame/header.js";
+import { SourceNotes } from "./frame/source-notes.js";
 import { Tab } from "./frame/tab.js";
 import { Timeline } from "./frame/timeline.js";
 import { Wall } from "./frame/wall.js";
+import { unansweredSources } from "./net/sources.js";
 import { Nodes } from "./nodes/nodes.js";
 import { Shards } from "./shards/shards.js";
 import { Share } from "./story/share.js";
@@ -53,6 +55,7 @@ export class Scene {
     this.page = page;
     this.tab = new Tab(page);
     this.desktop = new Desktop(page);
+    this.sourceNotes = new SourceNotes(page);
     this.header = new Header(page);
     this.nodes = new Nodes(page);
     this.shards = new Shards(page);
@@ -71,6 +74,8 @@ export class Scene {
     setInterval(() => this.#tick(), TICK_MS);
     // A desktop notification also goes out of date while no data arrives.
     setInterval(() => this.desktop.update(), 1_000);
+    // The clock of a file stands still, and causes no frames that would show a failure or repeat a request.
+    setInterval(() => page.time.file && unansweredSources().length && this.changed(), 1_000);
   }
 
   /** Draw with the next frame: the user waits for it. */
@@ -155,13 +160,24 @@ export class Scene {
       judgedAt: page.summary?.at_ms ?? undefined,
       isLive: time.isLive,
     });
-    page.readouts = time.hover === undefined ? [] : nodesAt(page, time.hover);
+    // Live plots move on under a pointer that rests.
+    if (time.hover !== undefined) time.hover = page.timeAtPointer();
+    page.readouts = time.hover === undefined ? [] : this.#nodesAtPointer();
     return model;
+  }
+
+  #nodesAtPointer() {
+    const { page } = this;
+    const at = page.time.hover;
+    const { incidents, pending } = page.fetches.pointer.incidentsAt(at);
+    const isPending = ({ id, verdict }) => verdict === "up" && pending.includes(id);
+    return nodesAt(page, at, at, incidents).map((node) => ({ ...node, isPending: isPending(node) }));
   }
 
   #drawAll(/** @type {Model} */ model) {
     const { page } = this;
     this.scrolling.savePlace();
+    this.sourceNotes.update();
     this.#drawMode();
     this.tab.draw();
     if (page.isWall) {
@@ -209,6 +225,7 @@ export class Scene {
     const { awaitsFile, isPast, isStale, isEmpty, isWall, selection } = this.page;
     setAttribute(document.documentElement, "data-mode", modeOf(this.page));
     setAttribute(document.documentElement, "data-awaits-file", awaitsFile);
+    setAttribute(document.documentElement, "data-warns", isStale || this.sourceNotes.sentences.length > 0);
     if (isStale !== document.documentElement.hasAttribute("data-stale")) {
       document.documentElement.toggleAttribute("data-stale", isStale);
       // A stale page has other colours.

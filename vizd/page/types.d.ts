@@ -81,6 +81,8 @@ interface RowSource {
   isReady: boolean;
   /** Whether events between the rows are left out. */
   isIncomplete: boolean;
+  /** Whether requests replace a stream that does not work. */
+  isPolling?: boolean;
   /** Undefined until there is something to show. */
   stretch?: Stretch;
   /** Whether another source has to load this place. */
@@ -96,9 +98,13 @@ type Action = {
   /** Whether it ends an earlier action. */
   isUndo?: boolean;
   fields: HTMLElement[];
-  /** What it will do. */
+  /** What it will do, and what it replaces. */
   effect(): string;
-  /** Undefined while the fields are incomplete. */
+  /** What it depends on, as that is now. The form keeps the result from the time at which it has opened. */
+  look?(): any;
+  /** A sentence about what has changed since an earlier `look`; empty if nothing has. */
+  changeSince?(seen: any): string;
+  /** Undefined while the fields are incomplete or invalid. */
   request(): [method: string, path: string, body?: object] | undefined;
   /** What the page says when the daemon has stored it. */
   result(answer: any): string;
@@ -123,6 +129,7 @@ type Timeline = { from: number; step_ms: number; counts: Record<string, number[]
 type Silence = {
   id: string;
   by: string | null;
+  nodes: number[];
   about: string;
   from_ms: number;
   until_ms: number;
@@ -131,7 +138,14 @@ type Silence = {
   isPlanned?: boolean;
 };
 type Spares = { fewest: number | null; of: number | null; no_spare: number[]; by_partition: number[] };
-type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[]; simulated_nodes?: number[] };
+type FileInfo = {
+  from_ms: number;
+  to_ms: number;
+  exact: boolean;
+  damage: string[];
+  simulated_nodes?: number[];
+  incident?: string;
+};
 type Stats = {
   total_events_received: number;
   oldest_event_ms: number | null;
@@ -140,6 +154,7 @@ type Stats = {
   buffer_events: number;
   refusals: Record<string, number>;
   grpc: { interfaces: string[]; port: number };
+  simulated_nodes?: number[];
   archive?: object;
   cluster_name?: string;
   file?: FileInfo;

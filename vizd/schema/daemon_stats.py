@@ -220,6 +220,12 @@ STATS = (
         lambda daemon: [read_fields(PUBLISHER_FIELDS, stream) for stream in daemon.streams],
     ),
     Statistic(
+        "simulated_nodes",
+        array(COUNT),
+        "the members that are simulated or replayed, also those that are down",
+        lambda daemon: list(daemon.simulated_nodes),
+    ),
+    Statistic(
         "archive",
         nullable(fields_schema(_ARCHIVE_FIELDS)),
         "`null` without an archive. Otherwise `incidents` is the number of archived incidents, and `bytes` the size of"

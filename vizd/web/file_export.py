@@ -62,6 +62,7 @@ async def write_file(
     wait: Wait,
     url: str = "",
     rank: Rank = Rank.OTHER,
+    incident_id: str | None = None,
 ) -> None:
     """Write the windows that start at or after ``from_ms`` and before ``to_ms``.
 
@@ -70,11 +71,12 @@ async def write_file(
     :param wait: is awaited before each slice.
     :param url: the address of the daemon, for the header of the file.
     :param rank: its place in the queue of past states.
+    :param incident_id: that of the incident for which the file is saved.
     :raises NoWindows: the log has none of these windows, or not the state before them. Nothing has been written.
     """
     start = await _find_start(parts, from_ms, to_ms, wait, rank)
     export = _Export(parts, IncidentWriter(file), start, wait)
-    await export.write(from_ms, to_ms, url)
+    await export.write(from_ms, to_ms, url, incident_id)
 
 
 class _Start(NamedTuple):
@@ -193,7 +195,7 @@ class _Export:
         # The position of the newest state in the file.
         self._state_position = start.state.position
 
-    async def write(self, from_ms: int | None, to_ms: int | None, url: str) -> None:
+    async def write(self, from_ms: int | None, to_ms: int | None, url: str, incident_id: str | None) -> None:
         """Write the whole file. The parameters are those of ``write_file``."""
         log = self._parts.log
         # The log grows during each wait. So these three are taken before the first one, to fit each other.
@@ -203,7 +205,7 @@ class _Export:
 
         accounts = self._parts.deliveries.accounts_of_file(self._first_ms, end.end_ms or 0)
 
-        await self._write_header(to_ms, url)
+        await self._write_header(to_ms, url, incident_id)
         await self._add_first_state()
         await self._add_keyframe(folds_position, folds)
         for entry in accounts.items():
@@ -251,7 +253,7 @@ class _Export:
             del keyframes[STORAGE_PART]
         return position, keyframes
 
-    async def _write_header(self, to_ms: int | None, url: str) -> None:
+    async def _write_header(self, to_ms: int | None, url: str, incident_id: str | None) -> None:
         parts = self._parts
         state = self._first_state
         # Verdicts that were only inferred from the events of a file stay inexact in an export of that file.
@@ -265,6 +267,7 @@ class _Export:
             unknown=sorted(number for number, node in state.nodes.items() if not node.connected),
             coverage=await self._describe_coverage(self._first_ms, to_ms),
             log=LogHeader(parts.log.epoch, before=state.position, settings=parts.settings, exact=is_exact),
+            incident=incident_id,
         )
 
     async def _describe_coverage(self, from_ms: int, to_ms: int | None) -> dict[str, Any]:

@@ -11,6 +11,7 @@ function warnings(title, isLive, { rest = "", reason = OVERLOADED } = {}) {
     summary: { title, rest, severity: null, nodes: {}, shards: {} },
     degraded: [reason],
     incidentsThen: [],
+    silences: [],
     store: { series: {} },
   };
   return headlineOf(page).second.map(([, text]) => text);

@@ -44,7 +44,7 @@ test("a live page asks for the new steps, and for the whole map after ten steps"
     queries.push(url.search);
     return Response.json(url.searchParams.has("metric") ? NEWER : EARLIER);
   };
-  const heat = new HeatFetch({ time: { isLive: true } }, "api/storage/heat", 5_000);
+  const heat = new HeatFetch({ time: { isLive: true } }, "heat", "api/storage/heat", 5_000);
   for (const to of [11_000, 17_000, 50_000]) {
     heat.answer = await heat.ask({ from: 1_234, to });
     heat.isCurrent = true;

@@ -7,7 +7,7 @@ import { silenceText } from "../../../vizd/page/text/on-call.js";
 
 test("a silence of a daemon without operators names no owner", () => {
   const silence = { about: "node 1", by: null, from_ms: 0, until_ms: 60_000, reason: "new disk" };
-  assert.match(silenceText(silence, 0), /^Notifications about node 1 are silenced until [\d:]+ \(new disk\)$/);
+  assert.match(silenceText(silence, 0), /^Notifications about node 1 are silenced until [\d:]+ \S+ \(new disk\)$/);
 });
 
 test("only a refusal says that an action is not done", () => {

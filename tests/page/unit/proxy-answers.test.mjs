@@ -7,7 +7,7 @@ import { BlockDetector } from "../../../vizd/page/net/block-detector.js";
 import { Schedule } from "../../../vizd/page/net/schedule.js";
 import { reloadIfUpgraded } from "../../../vizd/page/net/upgrade.js";
 
-globalThis.document = { baseURI: "http://127.0.0.1/" };
+globalThis.document = { baseURI: "http://127.0.0.1/", querySelector: () => null };
 
 const html = (status) => new Response("<h1>Sign in</h1>", { status, headers: { "Content-Type": "text/html" } });
 const file = (type, tag) => new Response(null, { headers: { "Content-Type": type, ETag: tag } });

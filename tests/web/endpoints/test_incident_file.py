@@ -211,7 +211,7 @@ class DaemonTests(SynchronousTestCase):
         with urllib.request.urlopen(url, timeout=TIMEOUT_S) as answer:
             header, items = content_of(answer.read())
         expected_header, expected = content_of(exported(daemon, from_ms=incident["from_ms"] - MARGIN_MS).read())
-        self.assertEqual(header | {"at_ms": 0}, expected_header | {"at_ms": 0})
+        self.assertEqual(header | {"at_ms": 0}, expected_header | {"at_ms": 0, "incident": incident["id"]})
         for kind in ("state", "window", "gap"):
             self.assertEqual(items[kind], expected[kind], kind)
         self.assertEqual(items["coverage"][0]["nodes"][0].keys(), expected["coverage"][0]["nodes"][0].keys())

@@ -22,8 +22,8 @@ _MAX_SHARE_OF_INCIDENT = 0.9
 _REQUEST_MS = 60_000
 """A request for exactly the days that the archive keeps can take this long to arrive, and still counts as complete."""
 
-WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], Awaitable[None]]
-"""``write_file(buffer, from_ms, to_ms, flush)`` writes the incident file of a time range into the buffer.
+WriteFile = Callable[[BytesIO, str, int, int | None, Callable[[], Awaitable[None]]], Awaitable[None]]
+"""``write_file(buffer, incident_id, from_ms, to_ms, flush)`` writes a time range of an incident into the buffer.
 
 ``to_ms`` is ``None`` for the newest window. It works in slices, and awaits ``flush`` between them to empty the buffer.
 It raises ``OSError`` if the log has no window of that range.
@@ -167,7 +167,7 @@ class IncidentStore:
             await self._disk.run(partial(directory.writer.append, data))
 
         try:
-            await self._write_file(buffer, from_ms, to_ms, flush)
+            await self._write_file(buffer, entry.incident.id, from_ms, to_ms, flush)
             await flush()
             path = directory.part_path(entry.name, part)
             if part in entry.parts:

@@ -3,16 +3,24 @@
  * so new data neither closes nor moves it.
  */
 import { ApiError, act } from "../net/api.js";
+import { token } from "../net/token.js";
 import { byId, element, onClick, setAttribute, setHidden, setText } from "../ui/dom.js";
 import { notice } from "../ui/notice.js";
+
+/** The daemon's limit for active and planned silences. */
+const MAX_SILENCES = 20;
 
 export class ActionForm {
   #dialog = /** @type {HTMLDialogElement} */ (byId("action"));
   /** @type {Action} */
   #action;
   #isSending = false;
-  /** Why the last try has failed. */
-  #failure = "";
+  /** @type {{text: string, isOver: () => boolean, isConflict: boolean}} why the last try has failed */
+  #failure;
+  /** What the action depended on when the form opened, or when a tap last confirmed a change. */
+  #seen;
+  /** The change that a tap has confirmed. */
+  #confirmed = "";
   /** The parts of the open form. */
   #effect;
   #submit;
@@ -38,9 +46,14 @@ export class ActionForm {
 
   #createForm(/** @type {Action} */ action) {
     this.#action = action;
-    this.#failure = "";
+    this.#failure = undefined;
+    this.#seen = action.look?.();
+    this.#confirmed = "";
+    this.page.fetches.onCall.refreshSilences();
     this.#effect = element("p.text", "", { id: "action-effect" });
     this.#submit = element("button.button", action.verb, { type: "submit", "aria-describedby": "action-effect" });
+    // A double tap must not both confirm a change and send the action.
+    onClick(this.#submit, (event) => event.detail > 1 && event.preventDefault());
     this.#cancel = onClick(element("button.button", "Close"), () => this.#dialog.close());
     this.#signIn = onClick(element("button.button", "Sign in"), () => this.page.liveStream.prompt.open());
     this.#status = element("p.amber", "", { role: "alert" });
@@ -63,14 +76,47 @@ export class ActionForm {
   draw() {
     const { page } = this;
     if (!this.#action) return;
-    let status = this.#failure;
+    if (this.#failure?.isOver()) this.#failure = { ...this.#failure, text: "Not done yet. Try again." };
+    // The tap that the daemon has refused was the first one.
+    if (this.#failure?.isConflict && this.#change) this.#confirmChange();
+    let status = this.#failure?.text ?? "";
+    if (this.#change) status += ` Changed since this form opened: ${this.#change}`;
+    else if (this.#confirmed) status += ` Not done, because of a change: ${this.#confirmed} Tap again to go on.`;
     if (page.isStale) status += " Nothing can be sent until the page has current data.";
     setText(this.#status, this.#isSending ? "Waiting for the daemon." : status.trim());
     setText(this.#effect, this.#action.effect());
     // A button that is `disabled` would lose the focus.
     setAttribute(this.#submit, "aria-disabled", !this.#canSend);
     this.#cancel.disabled = this.#isSending;
-    setHidden(this.#signIn, Boolean(page.operator.name));
+    setHidden(this.#signIn, page.operator.name !== null);
+  }
+
+  /** What has changed, and no tap has confirmed yet. Without current data, that is not known. */
+  get #change() {
+    return (!this.page.isStale && this.#action.changeSince?.(this.#seen)) || "";
+  }
+
+  #confirmChange() {
+    this.#confirmed = this.#change;
+    this.#seen = this.#action.look();
+    this.#failure = undefined;
+  }
+
+  /** A function that says whether the cause of an error is gone. */
+  #watchCause(/** @type {ApiError} */ error) {
+    const { page } = this;
+    const [sentToken, silences, failedAt] = [token.get(), page.fetches.onCall.silences, performance.now()];
+    const sentBody = JSON.stringify(this.#action.request());
+    if (error.isWrongToken || error.code === "not_operator") return () => token.get() !== sentToken;
+    if (error.code === "parameter") return () => JSON.stringify(this.#action.request()) !== sentBody;
+    if (error.code === "too_many_silences") {
+      return () => page.fetches.onCall.silences !== silences && page.silences.length < MAX_SILENCES;
+    }
+    const isHealthy = () => !page.isStale && !page.degraded.length;
+    if (error.code === "not_stored")
+      return () => isHealthy() && performance.now() - failedAt > error.retryAfterS * 1_000;
+    // An action that is not confirmed may still take effect.
+    return () => false;
   }
 
   get #canSend() {
@@ -79,6 +125,14 @@ export class ActionForm {
 
   async #send() {
     if (!this.#canSend) return;
+    if (this.#change) {
+      this.#confirmChange();
+      this.draw();
+      // On a phone, it can be below the edge of the form.
+      this.#status.scrollIntoView({ block: "nearest" });
+      return;
+    }
+    this.#confirmed = "";
     const { page } = this;
     const { fetches } = page;
     this.#isSending = true;
@@ -91,7 +145,11 @@ export class ActionForm {
       notice(this.#action.result(answer));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      this.#failure = failureText(error);
+      this.#failure = {
+        text: failureText(error),
+        isOver: this.#watchCause(error),
+        isConflict: error.code === "conflict",
+      };
       if (!this.#dialog.open) this.#dialog.showModal();
       // The token may be revoked, or a viewer's by now.
       if (error.isRefusal || error.isWrongToken) fetches.makeAllDue();

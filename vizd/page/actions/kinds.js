@@ -1,71 +1,116 @@
 /** The actions of an operator. Each function returns the `Action` that `ActionForm` shows and sends. */
-import { zoneName } from "../text/clocks.js";
-import { HOUR_MS, formatDuration } from "../text/numbers.js";
-import { acknowledgementText, minuteText } from "../text/on-call.js";
-import { element } from "../ui/dom.js";
+import { worstSeverity } from "../data/incidents.js";
+import { HOUR_MS, formatCount, formatDuration } from "../text/numbers.js";
+import { acknowledgementText, zonedText } from "../text/on-call.js";
+import { element, setAttribute, setPieces } from "../ui/dom.js";
 
 const DURATIONS_MS = [0.25, 0.5, 1, 2, 4, 8, 24, 72].map((hours) => hours * HOUR_MS);
-/** The daemon's limit for a note or a reason. */
+/** The daemon's limits for the characters of a note or a reason, and for the nodes of a silence. */
 const MAX_TEXT = 200;
+const MAX_NODES = 64;
 const ABOUT_PAGERS = "A pager’s own alert is not acknowledged: do that in the pager.";
 
 const acknowledgementPath = ({ id }) => `api/incidents/${id}/acknowledgement`;
 
 /** A sentence for the end of a text that says what pages. Other silences can make that less. */
-const otherSilences = (/** @type {Page} */ { fetches }) =>
-  fetches.onCall.silences.length ? " Existing silences still apply." : "";
+const existingSilences = (/** @type {Page} */ { silences }) =>
+  silences.length ? " Existing silences still apply." : "";
 
 /** The fields for a duration and an optional text, and a function that says when that duration would end. */
 function commonFields(/** @type {Page} */ { time }, usualHours, textName) {
   const createOption = (ms) => element("option", formatDuration(ms), { value: ms });
   const duration = element("select", DURATIONS_MS.map(createOption));
   duration.value = usualHours * HOUR_MS;
-  const text = element("input", undefined, { type: "text", maxlength: MAX_TEXT });
-  const fields = [element("label.field", ["For", duration]), element("label.field", [`${textName} (optional)`, text])];
-  const durationMs = () => Number(duration.value);
-  const until = () => {
-    const endMs = time.now + durationMs();
-    return `Until ${minuteText(endMs, time.now)} ${zoneName(endMs)}`;
+  // Without `maxlength`, which would cut a pasted text.
+  const text = element("input", undefined, { type: "text", "aria-describedby": "action-length" });
+  const length = element("p", "", { id: "action-length" });
+  const characters = () => [...text.value].length;
+  const isTooLong = () => characters() > MAX_TEXT;
+  text.oninput = () => {
+    const count = `${formatCount(characters())} of ${MAX_TEXT} characters`;
+    setPieces(length, isTooLong() ? ["amber", `${count}: shorten it.`] : count);
+    setAttribute(text, "aria-invalid", isTooLong());
   };
-  return { fields, text, durationMs, until };
+  text.oninput();
+  const textField = element("label.field", [`${textName} (optional)`, text]);
+  const fields = [element("label.field", ["For", duration]), element("div", [textField, length])];
+  const durationMs = () => Number(duration.value);
+  const until = () => `Until ${zonedText(time.now + durationMs(), time.now)}`;
+  return { fields, text, isTooLong, durationMs, until };
+}
+
+/** A sentence if the severity has changed; else an empty string. Null stands for no incident. */
+function severityChange(before, now) {
+  if (before === now) return "";
+  return now ? `The severity is now ${now}.` : "The incident has ended.";
+}
+
+/** What the actions on an acknowledgement share. They follow the incident while their form is open. */
+function acknowledgementParts(/** @type {Page} */ { store, time }, opened) {
+  const look = () => store.incidents.follow(opened.id) ?? opened;
+  const madeAt = ({ acknowledgement }) => acknowledgement?.at_ms ?? null;
+  /** Who has acknowledged it now, without a full stop; undefined if nobody has. */
+  const describe = () => look().acknowledgement && acknowledgementText(look().acknowledgement, time.now);
+  const changeSince = (seen) => {
+    const isOther = madeAt(seen) !== madeAt(look());
+    const ofAcknowledgement = isOther ? `${describe() ?? "The acknowledgement has ended"}.` : "";
+    return `${ofAcknowledgement} ${severityChange(seen.severity, look().severity)}`.trim();
+  };
+  /** The fields with which the daemon checks that the page is not behind. */
+  const expected = () => ({ replaces: madeAt(look()), severity: look().severity });
+  return { look, describe, changeSince, expected };
 }
 
 /** @returns {Action} */
 export function acknowledge(/** @type {Page} */ page, incident) {
-  const { fields, text, durationMs, until } = commonFields(page, 24, "Note");
-  const stillPages = `It still pages if it becomes worse.${otherSilences(page)}`;
+  const { fields, text, isTooLong, durationMs, until } = commonFields(page, 24, "Note");
+  const { look, describe, changeSince, expected } = acknowledgementParts(page, incident);
+  const stillPages = `It still pages if it becomes worse.${existingSilences(page)}`;
   return {
     title: `Acknowledge: ${incident.title}`,
     verb: "Acknowledge",
     fields,
-    effect: () => `${until()}, its reminders stop. ${stillPages} ${ABOUT_PAGERS}`,
-    request: () => ["POST", acknowledgementPath(incident), { note: text.value, duration_ms: durationMs() }],
+    look,
+    changeSince,
+    effect() {
+      const replaced = describe() ? `This replaces: ${describe()}. ` : "";
+      return `${replaced}${until()}, its reminders stop. ${stillPages} ${ABOUT_PAGERS}`;
+    },
+    request() {
+      if (isTooLong()) return undefined;
+      return ["POST", acknowledgementPath(incident), { note: text.value, duration_ms: durationMs(), ...expected() }];
+    },
     result: () => `Acknowledged. ${ABOUT_PAGERS}`,
   };
 }
 
 /** @returns {Action} */
 export function withdraw(/** @type {Page} */ page, incident) {
-  const effect = `The daemon sends reminders of this incident again.${otherSilences(page)}`;
+  const { look, describe, changeSince, expected } = acknowledgementParts(page, incident);
+  const effect = `The daemon sends reminders of this incident again.${existingSilences(page)}`;
   return {
     title: "Withdraw the acknowledgement",
     verb: "Withdraw",
     isUndo: true,
-    fields: [element("p", `${acknowledgementText(incident.acknowledgement, page.time.now)}.`)],
-    effect: () => effect,
-    request: () => ["DELETE", acknowledgementPath(incident)],
+    fields: [],
+    look,
+    changeSince,
+    effect: () => (describe() ? `This withdraws: ${describe()}. ${effect}` : "There is nothing to withdraw."),
+    request: () => (describe() ? ["DELETE", acknowledgementPath(incident), expected()] : undefined),
     result: () => "The acknowledgement is withdrawn.",
   };
 }
 
 /**
- * @param {number[]} chosenIds the nodes that are filled in
- * @returns {Action}
+ * The fields that choose nodes or the whole cluster. `chosen()` returns the numbers in order, and none for the whole
+ * cluster; undefined if the choice is not valid. `problem()` then says why.
  */
-export function silence(/** @type {Page} */ page, chosenIds) {
-  const { fields, text, durationMs, until } = commonFields(page, 1, "Reason");
+function nodeFields(/** @type {Page} */ { members }, givenIds) {
+  const given = members.filter(({ id }) => givenIds.includes(id));
+  // A part of them would be an arbitrary choice, and the whole cluster would silence far more.
+  const filledIn = given.length > MAX_NODES ? [] : given;
   const createBox = (checked) => element("input", undefined, { type: "checkbox", checked });
-  const choices = page.members.map(({ id, title }) => ({ id, title, box: createBox(chosenIds.includes(id)) }));
+  const choices = members.map((node) => ({ ...node, box: createBox(filledIn.includes(node)) }));
   // The chosen ones come first, because a long list scrolls.
   choices.sort((one, other) => other.box.checked - one.box.checked);
   const labels = choices.map(({ box, title }) => element("label", [box, title]));
@@ -73,24 +118,70 @@ export function silence(/** @type {Page} */ page, chosenIds) {
   const whole = createBox(false);
   whole.oninput = () => (list.disabled = whole.checked);
   const checkedIds = () => choices.filter(({ box }) => box.checked).map(({ id }) => id);
-  const hasChoice = () => whole.checked || checkedIds().length > 0;
-  const others = "Other nodes still page, and so do a new outage, data that may be lost, and a stale daemon.";
-  const stillPages = others + otherSilences(page);
+  const problem = () => {
+    const { length } = checkedIds();
+    const limit = `A silence can name at most ${MAX_NODES} nodes`;
+    if (whole.checked) return "";
+    if (length) return length > MAX_NODES ? `${limit}, and ${length} are chosen.` : "";
+    const reason = given.length > MAX_NODES ? `${limit}, and this incident has ${given.length}. ` : "";
+    return `${reason}Choose nodes, or the whole cluster.`;
+  };
+  const chosen = () => {
+    if (problem()) return undefined;
+    return whole.checked ? [] : checkedIds().sort((one, other) => one - other);
+  };
+  return { fields: [list, element("label", [whole, "The whole cluster"])], chosen, problem };
+}
+
+/**
+ * @param {number[]} chosenIds the nodes that are filled in
+ * @returns {Action}
+ */
+export function silence(/** @type {Page} */ page, chosenIds) {
+  const { fields, text, isTooLong, durationMs, until } = commonFields(page, 1, "Reason");
+  const { fields: choiceFields, chosen, problem } = nodeFields(page, chosenIds);
+  const look = () => ({ silences: page.silences, incidents: [...page.store.incidents.byId.values()] });
+  // The daemon has the same two rules.
+  const isReplaced = ({ by, nodes, isPlanned }) =>
+    !isPlanned && by === page.operator.name && String(nodes) === chosen()?.join();
+  const isAffected = ({ open, nodes }) => open && (!chosen().length || chosen().some((id) => nodes.includes(id)));
+  const replacedIn = ({ silences }) => silences.find(isReplaced);
+  const severityIn = ({ incidents }) => worstSeverity(incidents.filter(isAffected));
+  // A sentence that came with new data would move the buttons.
+  const silencesAtStart = page.silences;
+  const describe = ({ until_ms, reason }) =>
+    `your silence until ${zonedText(until_ms, page.time.now)}${reason ? ` (${reason})` : ""}`;
   return {
     title: "Silence notifications",
     verb: "Silence",
-    fields: [list, element("label", [whole, "The whole cluster"]), ...fields],
+    fields: [...choiceFields, ...fields],
+    look,
+    changeSince(seen) {
+      if (problem()) return "";
+      const replaced = replacedIn(look());
+      const ofOther = replaced ? `This now replaces ${describe(replaced)}.` : "Your earlier silence has ended.";
+      const ofSilence = replacedIn(seen)?.id === replaced?.id ? "" : ofOther;
+      return `${ofSilence} ${severityChange(severityIn(seen), severityIn(look()))}`.trim();
+    },
     effect() {
-      if (!hasChoice()) return "Choose nodes, or the whole cluster.";
-      if (whole.checked) return `${until()}, nothing pages, not even an outage or lost data.`;
-      return `${until()}, incidents of only the chosen nodes don’t page. ${stillPages}`;
+      if (problem()) return problem();
+      const replaced = replacedIn(look());
+      const first = replaced ? `This replaces ${describe(replaced)}. ${until()}` : until();
+      if (!chosen().length) return `${first}, nothing pages, not even an outage or lost data.`;
+      const others = "Other nodes still page, and so do a new outage, data that may be lost, and a stale daemon.";
+      const kept = silencesAtStart.every(isReplaced) ? "" : " Other silences still apply.";
+      return `${first}, incidents of only the chosen nodes don’t page. ${others}${kept}`;
     },
     request() {
-      if (!hasChoice()) return undefined;
-      const nodes = whole.checked ? undefined : checkedIds();
-      return ["POST", "api/silences", { nodes, duration_ms: durationMs(), reason: text.value }];
+      if (problem() || isTooLong()) return undefined;
+      const nodes = chosen().length ? chosen() : undefined;
+      const expected = { replaces: replacedIn(look())?.id ?? null, severity: severityIn(look()) };
+      return ["POST", "api/silences", { nodes, duration_ms: durationMs(), reason: text.value, ...expected }];
     },
-    result: ({ replaced }) => (replaced ? "Silenced. This replaces your earlier silence." : "Silenced."),
+    result(answer) {
+      page.fetches.onCall.addSilence(answer);
+      return answer.replaced ? "Silenced. This replaces your earlier silence." : "Silenced.";
+    },
   };
 }
 

@@ -1,5 +1,5 @@
 /** Who has acknowledged the shown incident, the silences, and the buttons with which an operator changes them. */
-import { acknowledgementText, minuteText, silenceText } from "../text/on-call.js";
+import { acknowledgementText, silenceText, zonedText } from "../text/on-call.js";
 import { byId, element, onClick, setAttribute, setHidden, setText, showEach } from "../ui/dom.js";
 import { ActionForm } from "./form.js";
 import { acknowledge, endSilence, silence, withdraw } from "./kinds.js";
@@ -17,6 +17,17 @@ export class OnCall {
 
   silenceNode(node) {
     this.form.open(silence(this.page, [node]));
+  }
+
+  /** Bring the list of silences into view, with the focus. */
+  revealSilences() {
+    // The table of events covers it.
+    if (this.page.selection.hasEvents) this.page.close();
+    requestAnimationFrame(() => {
+      const list = byId("silences");
+      list.focus({ preventScroll: true });
+      list.firstElementChild?.scrollIntoView({ block: "center" });
+    });
   }
 
   draw() {
@@ -45,18 +56,16 @@ export class OnCall {
       hasButtons && isPast ? "This incident is still open. Actions apply to the present." : "",
     );
     setHidden(byId("response-buttons"), !hasButtons);
-    setHidden(byId("sign-in-to-act"), canAct);
+    setHidden(byId("sign-in-to-act"), this.page.operator.name !== null);
     setHidden(byId("acknowledge"), !canAct);
     setHidden(byId("silence"), !canAct);
     setHidden(byId("withdraw"), !canAct || !acknowledgement);
   }
 
-  /** The list is that of the present. In the past and in a file, the steps of an incident have its silences. */
+  /** The list is that of the present. The steps of an incident have the silences of earlier times. */
   #drawSilences() {
-    const { time, fetches, isOutOfDate, canAct } = this.page;
-    const isCurrent = time.isLive && !isOutOfDate;
-    const silences = isCurrent ? fetches.onCall.silences.filter(({ until_ms }) => until_ms > time.now) : [];
-    const textOf = (each) => `${silenceText(each, time.now, each.isPlanned && each.from_ms > time.now)}.`;
+    const { time, silences, isPast, canAct } = this.page;
+    const textOf = (each) => `${isPast ? "Now: " : ""}${silenceText(each, time.now, each.isPlanned)}.`;
     const createRow = (current) => {
       const end = () => this.form.open(endSilence(current(), textOf(current())));
       return element("li", [element("span"), onClick(element("button.button", "End"), end)]);
@@ -72,5 +81,5 @@ export class OnCall {
 }
 
 function acknowledgedText(acknowledgement, nowMs) {
-  return `${acknowledgementText(acknowledgement, nowMs)}, until ${minuteText(acknowledgement.until_ms, nowMs)}.`;
+  return `${acknowledgementText(acknowledgement, nowMs)}, until ${zonedText(acknowledgement.until_ms, nowMs)}.`;
 }

@@ -44,7 +44,11 @@ export function worstOf(incidents, title) {
   return lasting.find((incident) => incident.title === title) ?? lasting[0];
 }
 
-/** The incident that a file is about: of those that began in it, the most severe, and then the longest. */
+/** The worst severity of some incidents; null without any. */
+export const worstSeverity = (incidents) =>
+  SEVERITIES.find((each) => incidents.some(({ severity }) => severity === each)) ?? null;
+
+/** The incident that a file is about, if it does not name one: of those that began in it, the most severe, and then the longest. */
 export function mainIncidentOf(incidents, /** @type {FileInfo} */ file) {
   const lengthOf = (incident) => (endOf(incident) ?? file.to_ms) - incident.from_ms;
   const longestFirst = sortedBy(incidents, (incident) => -lengthOf(incident));

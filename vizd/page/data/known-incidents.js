@@ -23,6 +23,8 @@ export class Incidents {
   archivedQuery = undefined;
   /** Whether the daemon has answered which incidents its log has. */
   isLoaded = false;
+  /** By the id of an incident that was merged, the id of the one that it has joined. */
+  #joined = new Map();
   /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
   #updatesByRequest = new Set();
   /** The `at_ms` of the summary if it is from an answer. The stream can be a second behind the answers. */
@@ -62,6 +64,7 @@ export class Incidents {
       return prefersStream ? (known.get(answered.id) ?? answered) : answered;
     };
     // An incident with `part_of` was merged into another one.
+    this.#joined = new Map(incidents.filter(({ part_of }) => part_of).map(({ id, part_of }) => [id, part_of]));
     const separate = incidents.filter((incident) => !incident.part_of);
     this.byId = new Map(separate.map((incident) => [incident.id, versionToKeep(incident)]));
     for (const incident of updates.values()) this.update(incident);
@@ -97,6 +100,7 @@ export class Incidents {
   /** Take one incident, or a newer version of it. */
   update(incident) {
     for (const updates of this.#updatesByRequest) updates.set(incident.id, incident);
+    if (incident.part_of) this.#joined.set(incident.id, incident.part_of);
     if (incident.part_of) this.byId.delete(incident.id);
     else this.byId.set(incident.id, incident);
     if (this.byId.size > MAX_INCIDENTS) this.#dropOldest();
@@ -111,6 +115,15 @@ export class Incidents {
 
   get(id) {
     return this.byId.get(id);
+  }
+
+  /** As `get`, but the id of a merged incident means the one that it has joined. */
+  follow(id) {
+    let current = id;
+    // The limit is for a damaged file, whose merges may form a circle.
+    for (let left = this.#joined.size; left > 0 && this.#joined.has(current); left--)
+      current = this.#joined.get(current);
+    return this.get(current);
   }
 
   /** All of them, the newest first. */

@@ -51,25 +51,25 @@ export function modelAt(sources, at, { incidents = [], judgedAt = at, isLive = f
   // While live, a time that does not change lets the shards be reused from frame to frame.
   const movesAt = isLive ? Infinity : at;
   const { shards, leads } = shardsAt(clusterHistory, judgedAt, movesAt, problemsOf(incidents), spares);
-  const faults = faultsOf(incidents);
   const sides = sidesIn(incidents);
-  const known = nodesAt(sources, at, judgedAt).map((node) => ({
+  const known = nodesAt(sources, at, judgedAt, incidents).map((node) => ({
     ...node,
     leads: leads.get(node.id) ?? 0,
     side: sides.get(node.id),
-    fault: shownFault(node, faults.get(node.id), clusterHistory, judgedAt),
   }));
   const byNode = new Map(known.map((node) => [node.id, node]));
   const name = (id) => byNode.get(id)?.label ?? `node ${id}`;
   return { at, nodes: known.filter((node) => node.verdict !== FORGOTTEN), byNode, shards, name };
 }
 
-/** The verdicts and measurements of all nodes, also of former members. `modelAt` adds `leads`, `side` and `fault`. */
-export function nodesAt(/** @type {Sources} */ sources, at, judgedAt = at) {
+/** The verdicts, faults and measurements of all nodes, also of former members. `modelAt` adds `leads` and `side`. */
+export function nodesAt(/** @type {Sources} */ sources, at, judgedAt = at, incidents = []) {
   const { store, nodeLabels, oldestAt = -Infinity } = sources;
+  const faults = faultsOf(incidents);
   return nodeLabels.nodes.map((label) => {
     const status = at >= oldestAt ? store.clusterHistory.verdict(label.id, judgedAt) : undefined;
-    return nodeAt(sources, label, at, status);
+    const node = nodeAt(sources, label, at, status);
+    return { ...node, fault: shownFault(node, faults.get(node.id), store.clusterHistory, judgedAt) };
   });
 }
 

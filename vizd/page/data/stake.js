@@ -30,6 +30,10 @@ export function stopsWrites(summary) {
 export const hasAffected = ({ impact }) =>
   Boolean(impact.shards || impact.unknown_shards || impact.unknown_ms || impact.may_have_lost_data);
 
+/** Whether requests of users have failed in an incident. Shards may have taken writes all the time. */
+export const hasFailedRequests = ({ impact, findings = [] }) =>
+  Boolean(impact.has_failed_writes) || findings.some((id) => id.startsWith("requests-failing/"));
+
 /** Whether users were only probably affected by an incident. */
 export const wasOnlyAtRisk = (incident) =>
   hasAffected(incident) && !incident.impact.shards && !incident.impact.may_have_lost_data;

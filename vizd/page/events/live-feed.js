@@ -15,7 +15,7 @@ const REPEAT_MS = 2_000;
 export class LiveFeed {
   isLive = true;
   data = new LiveRows();
-  request = new Latest();
+  request = new Latest("events");
   /** Whether an answer has arrived. */
   isReady = false;
   #connection;
@@ -30,7 +30,10 @@ export class LiveFeed {
     const given = Object.entries(query).filter(([, list]) => list);
     const fixed = { json: "true", state: "false", max_kbps: MAX_KBPS, provisional: "true" };
     const parameters = new URLSearchParams([...given, ...Object.entries(fixed)]);
-    this.#connection = new Connection(parameters, { message: (message) => this.#receive(message), status: () => {} });
+    this.#connection = new Connection(parameters, {
+      message: (message) => this.#receive(message),
+      status: () => this.#onStatus(),
+    });
     this.#connection.open();
   }
 
@@ -38,6 +41,11 @@ export class LiveFeed {
     const { rows, isAtStart, logFrom } = this.data;
     // The stream can be ahead of the first answer.
     return this.isReady || rows.length ? { rows, isAtStart, logFrom } : undefined;
+  }
+
+  /** Whether the stream does not work, so that requests replace it. */
+  get isPolling() {
+    return this.#connection?.isStale ?? false;
   }
 
   get isIncomplete() {
@@ -59,14 +67,21 @@ export class LiveFeed {
 
   async #fetch() {
     clearTimeout(this.#timer);
+    this.#timer = undefined;
     const answer = await this.request.ask("api/history", { ...this.query, last: LIVE_ROWS });
     if (answer) {
       this.data.setAnswer(answer);
       this.isReady = true;
     }
-    const needsRepeat = this.request.canRetry || (answer && this.#connection?.isOpen === false);
+    const needsRepeat = this.request.canRetry || (answer && this.#connection?.isCurrent === false);
     if (needsRepeat) this.#timer = setTimeout(() => this.#fetch(), REPEAT_MS);
     this.page.invalidate();
+  }
+
+  #onStatus() {
+    const isRequesting = this.#timer !== undefined || this.request.isWaiting || this.request.error;
+    if (this.isPolling && !isRequesting) this.#fetch();
+    this.page.changed();
   }
 
   #receive(message) {

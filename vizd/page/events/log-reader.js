@@ -16,7 +16,7 @@ const REPEAT_MS = 2_000;
 export class LogReader {
   isLive = false;
   isIncomplete = false;
-  request = new Latest();
+  request = new Latest("events");
   /** Whether the rows on both sides of the place have arrived. */
   isReady = false;
   #hasOlder = false;

@@ -3,6 +3,7 @@ import { formatClock, formatMillis } from "../text/clocks.js";
 import { MAX_IN_RANGE, hidesGauges } from "./filter.js";
 
 export const LOADING = "Loading.";
+const POLLING = "The WebSocket of this table is interrupted, so new events are requested every 2 s.";
 const NO_VALUES = "The table does not search values.";
 
 /** A number, or a range of them. The name of a single node can begin with a digit, too. */
@@ -21,6 +22,7 @@ export function statusOf(/** @type {TableState} */ { page, source, place, terms,
   if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
   if (page.isOld) return [`No new events have arrived since ${formatClock(page.knownUntil())}.`, true];
+  if (source?.isPolling && !isLoading) return [POLLING, true];
   if (source?.isIncomplete) return ["The live stream has left out some events. Scroll or pause to see all.", true];
   // Held rows stay as they are, so nothing is loaded for their new place.
   const isDragged = isHeld && source?.isReady && !place.isLive;

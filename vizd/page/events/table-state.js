@@ -55,7 +55,7 @@ export class TableState {
   get isLoading() {
     const { source, place } = this;
     const hasArrived = place.isLive || place.arrival;
-    return !source?.isReady || source.request.canRetry || !hasArrived;
+    return !source?.isReady || Boolean(source.request.source.error) || !hasArrived;
   }
 
   // User actions.

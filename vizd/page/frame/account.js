@@ -3,6 +3,9 @@ import { token } from "../net/token.js";
 import { byId, onClick, setHidden, setText } from "../ui/dom.js";
 
 export class Account {
+  /** Whether the user has just signed in. The button for that disappears, and takes the focus with it. */
+  needsFocus = false;
+
   constructor(/** @type {Page} */ page) {
     this.page = page;
     onClick(byId("sign-in"), () => page.liveStream.prompt.open());
@@ -16,11 +19,21 @@ export class Account {
   draw() {
     const { operator, isArchive, isRefused } = this.page;
     const hasToken = Boolean(token.get());
-    const canSignIn = Boolean(operator.has_operators) && !operator.name && !isArchive;
+    const canSignIn = Boolean(operator.has_operators) && operator.name === null && !isArchive;
     setHidden(byId("account"), isRefused || !(hasToken || canSignIn));
     setText(byId("who"), hasToken ? whoText(operator) : "");
     setHidden(byId("sign-in"), !canSignIn);
     setHidden(byId("sign-out"), !hasToken);
+    if (this.needsFocus && operator.name !== undefined) this.#restoreFocus();
+  }
+
+  #restoreFocus() {
+    this.needsFocus = false;
+    const isShown = (control) => control?.getClientRects().length > 0;
+    if (document.activeElement !== document.body && isShown(document.activeElement)) return;
+    const selectors = ["#action[open] [type=submit]", "#acknowledge", "#story-body"];
+    const controls = selectors.map((each) => /** @type {HTMLElement} */ (document.querySelector(each)));
+    controls.find(isShown)?.focus({ preventScroll: true });
   }
 }
 

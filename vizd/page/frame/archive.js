@@ -51,7 +51,7 @@ async function findAddress(id, { isPartlyInLog, needsSavedEnd = false }) {
     return await addressOf(incident, parts);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (!isPartlyInLog) sayOfRequest(`The requested incident can’t be shown: ${error.message}`);
+    if (!isPartlyInLog) sayNotShown(error);
     return undefined;
   }
 }
@@ -107,6 +107,8 @@ export async function describeArchive() {
     // The page asks for a token instead.
     if (!(error instanceof ApiError) || error.isWrongToken) throw error;
     say(`The archive can’t show this: ${error.message}. `, live);
+    // The schedule then repeats the request soon.
+    throw error;
   }
 }
 
@@ -128,6 +130,9 @@ function missingEvents(parts) {
 const BESIDE_INCIDENT_MS = 10_000;
 /** While such a note is shown: since when, and the view in which it was first drawn. */
 let requestNote;
+
+export const sayNotShown = (/** @type {ApiError} */ error) =>
+  sayOfRequest(`The requested incident can’t be shown: ${error.message}`);
 
 function sayOfRequest(text) {
   say(text);

@@ -21,11 +21,16 @@ export class Header {
       else page.goLive();
     });
     onClick(byId("zone"), () => page.setUtc(!zone.isUtc));
-    // The only button of the second line names the last incident.
+    // The only button of the second line names the last incident, and its links name silences.
     onClick(byId("second"), (event) => {
-      if (!event.target.closest("button")) return;
       const last = lastIncidentOf(page);
-      if (last) page.openIncident(last);
+      if (event.target.closest("button") && last) page.openIncident(last);
+    });
+    byId("second").addEventListener("click", (event) => {
+      if (!(event.target instanceof HTMLAnchorElement)) return;
+      // A fragment in the URL would add an entry to the history.
+      event.preventDefault();
+      page.scene.onCall.revealSilences();
     });
   }
 
@@ -33,6 +38,7 @@ export class Header {
     const headline = headlineOf(this.page);
     this.#drawHeadline(headline);
     drawSecondLine(headline.second);
+    setText(byId("source-notes"), this.page.scene.sourceNotes.sentences.join(" "));
     this.#drawClock();
     this.#drawButton();
     setText(byId("live-note"), noteText(this.page));
@@ -72,7 +78,9 @@ export class Header {
     setHidden(byId("live-dot"), !hasTime || !time.isLive || Boolean(time.file));
     setText(byId("live-word"), word);
     setText(byId("clock"), clock);
-    setText(byId("past-mark"), page.isPast ? `The past: ${clock}` : "");
+    const ofPresent = page.isPast ? "No data now" : `${word} ${clock}`.trim() || "No data";
+    const warning = isStale ? ofPresent : page.scene.sourceNotes.sentences.join(" ");
+    setText(byId("past-mark"), [page.isPast && `The past: ${clock}`, warning].filter(Boolean).join(SEPARATOR));
     setAttribute(byId("clock"), "datetime", new Date(time.at).toISOString());
     const otherZone = zone.isUtc ? "the browser's time zone" : "UTC";
     setHidden(byId("zone"), !hasTime);

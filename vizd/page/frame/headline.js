@@ -51,7 +51,9 @@ function headlineOfShownTime(/** @type {Page} */ page) {
   if (!summary && time.isLive) return withoutData("Connecting to the daemon.");
   if (!summary) return withoutData(`Loading ${formatClock(time.at)}.`);
   if (page.unrecorded) return unrecordedHeadline(page.unrecorded);
-  const silences = silenceTexts(page).map((text) => ["text", text]);
+  // A click leads to the list of silences, which only a daemon has. A button could not be cut at the line's end.
+  const silenceStyle = time.file || page.isArchive || page.isOutOfDate ? "text" : "#silences";
+  const silences = [...silenceTexts(page), ...presentSilenceTexts(page)].map((text) => [silenceStyle, text]);
   if (summary.stale) return withoutData(summary.title, summary.rest, [["", withoutStop(summary.also)], ...silences]);
   return summaryHeadline(page, silences);
 }
@@ -63,6 +65,13 @@ export function silenceTexts(/** @type {Page} */ { summary, time }) {
   // Only the present has the list of silences.
   const isCounted = texts.length > MAX_SILENCES && time.isLive && !time.file;
   return isCounted ? [texts[0], `${texts.length - 1} more silences are active`] : texts;
+}
+
+/** The summary of an earlier time has no silences. Those of the present still decide what pages. */
+function presentSilenceTexts(/** @type {Page} */ { time, silences }) {
+  const { length } = silences.filter(({ isPlanned }) => !isPlanned);
+  if (time.isLive || !length) return [];
+  return [`now: ${length} ${length === 1 ? "silence is" : "silences are"} active`];
 }
 
 /** The incident that the summary names as the last one; undefined: it names none, or the page does not have it. */

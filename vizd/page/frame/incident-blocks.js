@@ -4,7 +4,7 @@
  */
 import { endOf, lossText } from "../data/incidents.js";
 import { clamp, sortedBy } from "../data/lists.js";
-import { hasAffected, wasOnlyAtRisk } from "../data/stake.js";
+import { hasAffected, hasFailedRequests, wasOnlyAtRisk } from "../data/stake.js";
 import { formatMinute } from "../text/clocks.js";
 import { byId, element, onClick, setAttribute, setStyles, setText, showEach } from "../ui/dom.js";
 import { fill, stripes } from "../ui/draw.js";
@@ -36,7 +36,7 @@ export function drawBlocks(context, /** @type {Page} */ page, /** @type {Timelin
     const { incident, isStrip } = patch;
     const [x, end] = [patch.x, patch.end].map(onPixelEdge);
     const y = isStrip ? stripTop : blockTop;
-    if (wasOnlyAtRisk(incident)) stripes(context, x, y, end - x, bottom - y);
+    if (wasOnlyAtRisk(incident) && !hasFailedRequests(incident)) stripes(context, x, y, end - x, bottom - y);
     else fill(context, theme[colourOf(incident, selected)], x, y, end - x, bottom - y);
   }
 
@@ -157,7 +157,7 @@ export function targetText({ blocks }) {
 
 /** The name of an incident's colour in the theme. `selected` is the id of the one that the user has chosen. */
 function colourOf(incident, selected) {
-  if (hasAffected(incident)) return "red";
+  if (hasAffected(incident) || hasFailedRequests(incident)) return "red";
   if (endOf(incident) === undefined) return "amber";
   return incident.id === selected ? "text" : "base";
 }

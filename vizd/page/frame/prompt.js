@@ -74,6 +74,7 @@ export class Prompt {
       element("p.dialog-buttons", [element("button.button", "Sign in", { type: "submit" }), this.#cancel]),
       this.#problem,
     ]);
+    this.#field.oninput = () => setText(this.#problem, "");
     form.onsubmit = (event) => {
       event.preventDefault();
       this.#try(this.#field.value.trim());

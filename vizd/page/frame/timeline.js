@@ -169,7 +169,7 @@ export class Timeline {
 
   #move(event) {
     if (this.#isDragging) this.#goToPointer(event);
-    else if (event.pointerType === "mouse" && this.#layout) this.page.hover(this.#instantOf(event));
+    else if (event.pointerType === "mouse" && this.#layout) this.page.hover(() => this.#instantOf(event));
   }
 
   #goToPointer(event) {

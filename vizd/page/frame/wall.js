@@ -2,7 +2,7 @@
  * The page on a screen on the wall (`?wall`): the summary, the nodes and the bars of the shards, large enough to read
  * from afar. It always shows the present, or the end of a file.
  */
-import { Memo } from "../data/lists.js";
+import { Memo, clamp } from "../data/lists.js";
 import { lookWithFault, worstFirst } from "../data/model.js";
 import { barName, barStyles, barsOf } from "../data/shard-table.js";
 import { formatClock, formatDate, zoneName } from "../text/clocks.js";
@@ -36,9 +36,13 @@ const LEAST_SCALE_PERCENT = 20;
 /** On a scaled display, rounding can make a text that fills its box seem slightly larger than the box. */
 const ROUNDING_PX = 0.1;
 const NOT_KNOWN = "not known";
-/** More tiles need several rows. Name and status then share a line, which needs wider tiles. */
+/** More tiles need several rows. */
 const MAX_IN_ONE_ROW = 5;
 const COLUMNS_OF_SEVERAL_ROWS = 3;
+/** The name of a node with a problem shrinks to this share of its size, and then takes two lines if the tile has room. */
+const LEAST_NAME_SCALE = 0.6;
+/** Two lines hold less than twice as much as one, because they break between words. */
+const TWO_LINES = 1.7;
 const WIDE_SPACE = "\u2003";
 
 export class Wall {
@@ -111,7 +115,10 @@ export class Wall {
       setAttributes(tile, { "data-colour": look.colour ?? "", "data-down": Boolean(look.colour) && !look.sendsData });
       status.style.setProperty("--letters", look.word.length);
     });
-    return shown.map((node, index) => ({ cell: this.tiles.children[index].firstChild, node }));
+    return shown.map((node, index) => {
+      const leastScale = node.look.severity || node.fault ? LEAST_NAME_SCALE : 1;
+      return { cell: this.tiles.children[index].firstChild, node, leastScale, mayWrap: !hasSeveralRows };
+    });
   }
 
   #drawShardsNote(shards) {
@@ -142,10 +149,12 @@ export class Wall {
   }
 
   #drawFooter(outage) {
-    const { summary, isDisconnected } = this.page;
+    const { summary, isDisconnected, scene } = this.page;
     const responses = [...acknowledgementTexts(this.page), ...silenceTexts(this.page)].map((text) => `${text}.`);
     // In an old summary, "5 s ago" is no longer true, and a silence may have ended.
-    const notes = isDisconnected ? "" : [...responses, outage, summary?.also].filter(Boolean).join(" ");
+    const notes = isDisconnected
+      ? ""
+      : [...scene.sourceNotes.sentences, ...responses, outage, summary?.also].filter(Boolean).join(" ");
     setText(this.notes, notes);
     setText(this.clock, clusterAndTime(this.page));
     const box = this.notes.parentNode;
@@ -168,13 +177,25 @@ function fitText(content, box) {
 function drawNames(cells, /** @type {Model} */ model) {
   const names = shortNamesOf(model);
   // Read all widths first: each change would make the browser compute the layout again.
-  const texts = cells.map(({ cell, node }) => {
-    if (node.id === undefined) return node.title;
-    const measure = measurer(getComputedStyle(cell));
+  const fitted = cells.map(({ cell, node, leastScale = 1, mayWrap = false }) => {
+    if (node.id === undefined) return { text: node.title, scale: 1, wraps: false };
+    const measurePlain = measurer(getComputedStyle(cell));
+    const measure = (text) => measurePlain(atBeginning(text));
     const { width } = cell.getBoundingClientRect();
-    return atBeginning(names.fitted(node, width, (text) => measure(atBeginning(text))));
+    // The pixel is for rounding.
+    const neededScale = width / (measure(node.label) + 1);
+    const scale = clamp(neededScale, leastScale, 1);
+    const wraps = mayWrap && leastScale < 1 && neededScale < leastScale;
+    const room = ((wraps ? TWO_LINES : 1) * width) / scale;
+    return { text: atBeginning(names.fitted(node, room, measure)), scale, wraps };
   });
-  cells.forEach(({ cell }, index) => setText(cell, texts[index]));
+  cells.forEach(({ cell }, index) => {
+    const { text, scale, wraps } = fitted[index];
+    // In a tile, the type shrinks within the cell, whose own type is measured.
+    const name = cell.firstElementChild ?? cell;
+    setText(name, text);
+    if (name !== cell) setStyles(name, { fontSize: `${scale}em`, whiteSpace: wraps ? "normal" : "nowrap" });
+  });
 }
 
 /** A sentence without a full stop for each acknowledgement. That of another incident than the headline's names it. */
@@ -187,7 +208,7 @@ function acknowledgementTexts(/** @type {Page} */ { incidentsThen, summary, time
 }
 
 function createTile() {
-  return element("li", [element("b"), element("span")]);
+  return element("li", [element("b", [element("i")]), element("span")]);
 }
 
 function createBar() {

@@ -1,5 +1,6 @@
 /** Fetches the history of nodes, leaders and shard moves in the whole buffer, and passes it to the store. */
 import { ApiError, get } from "./api.js";
+import { Source } from "./sources.js";
 
 const EVENTS_PER_PAGE = 5_000;
 /** Enough for 10,000 moves. Of the moves after these, only the newest are fetched. */
@@ -10,6 +11,7 @@ const CATCH_UP_TRIES = 5;
 const FETCH_AGAIN_MS = 3_000;
 
 export class HistoryFetch {
+  #source = new Source("changes");
   #isFetching = false;
   #mustFetchAgain = false;
 
@@ -29,7 +31,7 @@ export class HistoryFetch {
     this.#isFetching = true;
     this.#mustFetchAgain = false;
     try {
-      await this.#fetch(page.oldestAt);
+      await this.#source.track(() => this.#fetch(page.oldestAt));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       this.#mustFetchAgain = true;

@@ -9,8 +9,9 @@ const OPERATOR_EVERY_MS = 60_000;
 const SILENCES_EVERY_MS = 10_000;
 
 export class OnCallFetch {
-  /** @type {{name?: string, has_operators?: boolean, isRefused?: boolean}} empty until the daemon has answered */
-  operator = {};
+  /** The last answer about the caller, and the token that it is about. */
+  #identity = {};
+  #identifiedToken;
   /** @type {Silence[]} */
   silences = [];
   /** The ids of the summary's silences at the last request; undefined: the request is due anyway. */
@@ -19,6 +20,11 @@ export class OnCallFetch {
   constructor(/** @type {Page} */ page, /** @type {import("./schedule.js").Schedule} */ schedule) {
     this.page = page;
     this.schedule = schedule;
+  }
+
+  /** @returns {{name?: string, has_operators?: boolean, isRefused?: boolean}} no `name` until the daemon has answered */
+  get operator() {
+    return this.#identifiedToken === token.get() ? this.#identity : { has_operators: this.#identity.has_operators };
   }
 
   runIfDue() {
@@ -30,6 +36,12 @@ export class OnCallFetch {
     const run = activeIds === this.#activeIds ? "runIfDue" : "run";
     this.#activeIds = activeIds;
     schedule[run]("silences", SILENCES_EVERY_MS, () => this.#fetchSilences());
+  }
+
+  /** Take a silence that this page has begun. Otherwise the next form could open without it, and report a change. */
+  addSilence({ replaced = undefined, ...silence }) {
+    const others = this.silences.filter(({ id }) => id !== silence.id && id !== replaced?.id);
+    this.silences = [...others, /** @type {Silence} */ (silence)];
   }
 
   /** Request the silences at the next check of the schedule. */
@@ -46,9 +58,9 @@ export class OnCallFetch {
     } catch (error) {
       if (!(error instanceof ApiError && error.isWrongToken)) throw error;
       // If reading needs a token, the other requests open its form. Otherwise only operators' tokens are refused.
-      operator = { has_operators: true, isRefused: true };
+      operator = { name: null, has_operators: true, isRefused: true };
     }
-    if (sent === token.get()) this.operator = operator;
+    if (sent === token.get()) [this.#identity, this.#identifiedToken] = [operator, sent];
     this.page.changed();
   }
 

@@ -3,14 +3,15 @@ import { isSameStep, lasts } from "../data/incidents.js";
 import { cellsOf } from "../events/cells.js";
 import { STORED_WITHIN_MS, firstAnswer } from "./first-answer.js";
 import { Latest } from "./requests.js";
+import { RETRY_MS } from "./sources.js";
 
 /** The summary keeps the sentence of a minor warning for up to this time after its incident has changed. */
 const HELD_MS = 10_000;
 
 export class PastFetch {
-  #incidentsRequest = new Latest();
-  #reachabilityRequest = new Latest();
-  #stepRequest = new Latest();
+  #incidentsRequest = new Latest("shown time");
+  #reachabilityRequest = new Latest("reachability");
+  #stepRequest = new Latest("step");
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -51,13 +52,21 @@ export class PastFetch {
     return firstAnswer(this.#incidentsRequest, { from, to: from + STORED_WITHIN_MS, isWanted });
   }
 
-  /** The first time at which the daemon knew a step; the time of the step if that is not found. */
-  async timeWith(step) {
+  /**
+   * The first time at which the daemon knew a step; the time of the step if that is not found.
+   * @param {() => boolean} isWanted whether the user still waits for it. So long, a failed search is repeated.
+   */
+  async timeWith(step, isWanted = () => false) {
     const from = step.at_ms;
     const stepsOf = (answer) => answer.incidents.flatMap((incident) => incident.steps);
     const stepIn = (answer) => stepsOf(answer).find((each) => isSameStep(each, step));
     const search = { from, to: this.page.time.now, isWanted: stepIn, query: { from, to: from } };
-    const answer = await firstAnswer(this.#stepRequest, search);
+    let answer = await firstAnswer(this.#stepRequest, search);
+    while (this.#stepRequest.canRetry) {
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      if (!isWanted()) return from;
+      answer = await firstAnswer(this.#stepRequest, search);
+    }
     if (!answer || !stepIn(answer)) return from;
     // A short outage can get its step only together with that of its end. It is then shown just before it ends.
     const newSteps = stepsOf(answer).filter((each) => each.at_ms > Math.max(from, answer.at - STORED_WITHIN_MS));

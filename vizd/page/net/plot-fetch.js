@@ -40,10 +40,13 @@ export class PlotFetch {
   isLoading = true;
   /** The window, in seconds, that has been requested; undefined: it has to be requested again. */
   #requestedWindow;
-  #timelineRequest = new Latest();
-  #fineRequest = new Latest();
-  #stallsRequest = new Latest();
-  #limitsRequest = new Latest();
+  #timelineRequest = new Latest("plots");
+  #fineRequest = new Latest("fine plots");
+  #stallsRequest = new Latest("stalls");
+  #limitsRequest = new Latest("limits");
+
+  /** The answer about the whole window, with the `start` and the `end` of its request. */
+  #loaded;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -79,7 +82,8 @@ export class PlotFetch {
     const answer = await get("api/timeline", { ...rangeParameters(start, time.now), step_ms: stepMs });
     series.take(answer, requestedAt);
     page.changed();
-    if (page.store.writePressure.isOutdated) await this.#fetchStalls(from, to);
+    // Not awaited: the plots must go on while this request hangs.
+    if (page.store.writePressure.isOutdated && !this.#stallsRequest.isWaiting) this.#fetchStalls(from, to);
   }
 
   async #fetchWindowIfMoved() {
@@ -124,11 +128,25 @@ export class PlotFetch {
     store.series.replace(answer, requestedAt);
     page.changed();
 
+    this.#loaded = { answer, start, end, seconds };
+    // They are about the previous window.
+    for (const request of [this.#fineRequest, this.#limitsRequest]) request.cancel();
     this.#fetchStalls(start, end);
     this.#fetchLimits(answer, start, end);
     const wantedStepMs = time.isLive ? stepMs : this.#stepMs(seconds, FINE_STEP_MS);
     // The computed steps must divide those of the answer, which `wantedStepMs` need not do.
     if (answer.step_ms > wantedStepMs) this.#refine(answer, start, end, FINE_STEP_MS[seconds]);
+  }
+
+  /** Repeat the requests that follow the window, if they have failed. */
+  retryDetails() {
+    const { time, plotWidth } = this.page;
+    if (!this.#loaded) return;
+    const [from, to] = time.range(plotWidth);
+    if (this.#stallsRequest.canRetry) this.#fetchStalls(from, to);
+    const { answer, start, end, seconds } = this.#loaded;
+    if (this.#limitsRequest.canRetry) this.#fetchLimits(answer, start, end);
+    if (this.#fineRequest.canRetry) this.#refine(answer, start, end, FINE_STEP_MS[seconds]);
   }
 
   /** Replace the steps of the answer `coarse` by shorter ones, computed from events, unless those are too many. */

@@ -3,6 +3,7 @@
  * ones. `Refresh` decides when to ask again.
  */
 import { ApiError, get } from "./api.js";
+import { RETRY_MS, Source } from "./sources.js";
 
 /** A series of requests in which each one cancels the previous one. */
 export class Latest {
@@ -12,18 +13,29 @@ export class Latest {
   /** @type {ApiError} why the newest request has failed; undefined if it has not */
   error;
 
+  /** @param {string} name a key of `SOURCES` */
+  constructor(name) {
+    this.source = new Source(name);
+  }
+
   /** Whether the newest request has failed for a temporary reason. */
   get canRetry() {
     return this.error?.isTemporary ?? false;
   }
 
-  /** What a view says in place of its data after a refusal, even if the request is repeated; else undefined. */
+  /** What a view says in place of its data after a refusal, or while that is overdue; else undefined. */
   get failureText() {
-    return this.error?.isRefusal ? `Not loaded: ${this.error.message}` : undefined;
+    if (this.error?.isRefusal) return `Not loaded: ${this.error.message}`;
+    return this.source.isOverdue ? `Not loaded: ${this.source.reason}` : undefined;
   }
 
   /** Cancel the newest request if it waits, and forget its error. */
   cancel() {
+    this.#abort();
+    this.source.forget();
+  }
+
+  #abort() {
     this.#controller?.abort();
     this.#controller = undefined;
     this.isWaiting = false;
@@ -32,12 +44,12 @@ export class Latest {
 
   /** GET `path`. The result is undefined if the request is cancelled, or if it fails, which calls `failed`. */
   async ask(path, parameters, failed = undefined) {
-    this.cancel();
+    this.#abort();
     const controller = new AbortController();
     this.#controller = controller;
     this.isWaiting = true;
     try {
-      const answer = await get(path, parameters, controller.signal);
+      const answer = await this.source.track(() => get(path, parameters, controller.signal));
       return controller === this.#controller ? answer : undefined;
     } catch (error) {
       if (controller !== this.#controller) return undefined;
@@ -85,7 +97,8 @@ export class Refresh {
 
   #isRepeatDue({ isLive = false, isPlaying = false }) {
     if (this.requests.some((request) => request.isWaiting)) return false;
-    const needsRepeats = isLive || isPlaying || this.requests.some((request) => request.canRetry);
-    return needsRepeats && performance.now() - this.#requestedAt >= this.everyMs;
+    const elapsedMs = performance.now() - this.#requestedAt;
+    if (this.requests.some((request) => request.canRetry)) return elapsedMs >= RETRY_MS;
+    return (isLive || isPlaying) && elapsedMs >= this.everyMs;
   }
 }

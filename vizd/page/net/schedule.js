@@ -1,8 +1,7 @@
 /** Repeats requests at their intervals. Each kind of request has a name, and only one of a kind runs at a time. */
 import { ApiError, DroppedAnswer } from "./api.js";
+import { RETRY_MS, SOURCES, Source } from "./sources.js";
 
-/** After an error, a request with a long interval is repeated sooner: after this time. */
-const MAX_RETRY_MS = 30_000;
 /** The due time of a request that is running. */
 const RUNNING = Infinity;
 
@@ -11,6 +10,8 @@ export class Schedule {
   #dueAt = new Map();
   /** By name, the interval with which a request was last run. */
   #intervalsMs = new Map();
+  /** By name, for the names that `SOURCES` has. The other requests have sources of their own, or provide no data. */
+  #sources = new Map(Object.keys(SOURCES).map((name) => [name, new Source(name)]));
 
   /** Call `request` if it is due. It is due again `everyMs` after it has ended, or when its interval becomes shorter. */
   runIfDue(name, everyMs, request) {
@@ -26,10 +27,11 @@ export class Schedule {
     this.#intervalsMs.set(name, everyMs);
     let waitMs = everyMs;
     try {
-      await request();
+      await (this.#sources.get(name)?.track(request) ?? request());
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      waitMs = error instanceof DroppedAnswer ? 0 : Math.min(everyMs, MAX_RETRY_MS);
+      if (error instanceof DroppedAnswer) waitMs = 0;
+      else if (error.isTemporary) waitMs = Math.min(everyMs, RETRY_MS);
     } finally {
       this.#dueAt.set(name, performance.now() + waitMs);
     }

@@ -6,7 +6,7 @@ const LACKING_EVERY_MS = 2_000;
 const COMPLETE_EVERY_MS = 30_000;
 
 export class SparesFetch {
-  #latest = new Latest();
+  #latest = new Latest("spares");
   #refresh = new Refresh(COMPLETE_EVERY_MS, this.#latest);
 
   constructor(/** @type {Page} */ page) {

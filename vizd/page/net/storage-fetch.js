@@ -1,8 +1,8 @@
 /** Fetches the storage of the nodes that the user has opened: their heat and caches at the shown time. */
 import { Storage } from "../data/storage.js";
 import { Latest } from "./requests.js";
+import { RETRY_MS } from "./sources.js";
 
-const RETRY_MS = 2_000;
 /** This near to the start of the buffer, the daemon may have no state. */
 const MARGIN_MS = 2_000;
 /** The daemon's error code for a time that the log no longer has. */
@@ -55,7 +55,7 @@ export class StorageFetch {
     // In the store, it receives the events that arrive before the answer.
     if (isLive) store.storages.set(node, storage);
 
-    if (!this.#requests.has(node)) this.#requests.set(node, new Latest());
+    if (!this.#requests.has(node)) this.#requests.set(node, new Latest("node state"));
     const query = { at: time.atParameter, nodes: node, types: "heat,cache" };
     clearTimeout(this.#retryTimers.get(node));
     const answer = await this.#requests.get(node).ask("api/state", query, (error) => {

@@ -4,9 +4,11 @@ import { urlOf } from "./api.js";
 const FILES = ["static/main.min.js", "static/main.min.css"];
 const FILE_TYPES = /javascript|css/;
 const TIMEOUT_MS = 15_000;
+const FORM_CHECK_MS = 2_000;
 
 /** The ETags of `FILES` at the first call, which stand for the version that is running. */
 let loadedVersion;
+let timer;
 
 /** Reload if the files have changed since the first call. The URL has the view, so the new page shows the same. */
 export async function reloadIfUpgraded() {
@@ -14,7 +16,14 @@ export async function reloadIfUpgraded() {
   if (!tags.every(Boolean)) return;
   const servedVersion = tags.join();
   loadedVersion ??= servedVersion;
-  if (servedVersion !== loadedVersion) location.reload();
+  if (servedVersion !== loadedVersion) reloadWithoutForm();
+}
+
+/** What the user has typed into a form is not in the URL, so the reload waits until that is closed. */
+function reloadWithoutForm() {
+  clearTimeout(timer);
+  if (document.querySelector("dialog[open] form")) timer = setTimeout(reloadWithoutForm, FORM_CHECK_MS);
+  else location.reload();
 }
 
 /** The ETag of a file, which is a hash of its content; nothing if the daemon does not answer. */

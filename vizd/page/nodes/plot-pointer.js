@@ -56,7 +56,7 @@ export class PlotPointer {
   #move(event) {
     if (event.pointerType !== "mouse") return;
     const instant = this.#instantOf(event);
-    this.page.hover(instant);
+    this.page.hover(() => this.#instantOf(event));
     const isClick = !this.span && Math.abs(event.clientX - this.#fromX) < DRAG_PX;
     if (this.#from === undefined || instant === undefined || isClick) return;
     // The drag continues above and below the plots. A capture at the press would take the click from a node's row.

@@ -182,7 +182,7 @@ export class Raster {
     const { nodes, byNode } = this.#model;
     const selected = byNode.get(this.page.selection.node);
     const text = selected
-      ? `${this.page.asOf}${selected.name}, ${selected.look.word}`
+      ? `${this.page.asOf}${selected.name}, ${lookWithFault(selected).word}`
       : `${nodes.length} nodes, none selected`;
     setSlider(this.root, nodes.indexOf(selected), nodes.length - 1, text);
   }

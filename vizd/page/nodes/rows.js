@@ -99,7 +99,7 @@ export class Rows {
 export function rowState(/** @type {Page} */ page, node, at) {
   const { readouts, time } = page;
   const shown = readouts.find(({ id }) => id === node.id) ?? node;
-  const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
+  const isLoading = page.isLoading || shown.isPending || (node.verdict === undefined && !page.hasHistory);
   const lookWithoutVerdict = page.isOutOfDate ? NOT_LOADED : LOADING;
   const look = isLoading ? lookWithoutVerdict : lookWithFault(shown);
   const word = page.isOld && !isLoading ? pastWord(shown) : look.word;
@@ -107,7 +107,8 @@ export function rowState(/** @type {Page} */ page, node, at) {
   return { shown, glyph: look.glyph, word, style: look.colour || "word", age, isLoading };
 }
 
-const isWell = (node) => node.verdict === "up" && !node.fault;
+/** While its fault at the pointer `isPending`, that is not known. */
+const isWell = (node) => node.verdict === "up" && !node.fault && !node.isPending;
 
 /** The word for a node in old data. */
 function pastWord({ verdict, fault, look }) {
@@ -144,8 +145,7 @@ function problemAge(node, look, at) {
 function measuredPiece(node, field) {
   const { isOfStorage, format } = MEASURES[field];
   if (node.isWatched && isOfStorage) return "not available";
-  // Under the pointer, a node has no `fault` at all. It is then not known whether its disk has stopped.
-  const isIdle = "fault" in node && isWell(node) && node.idleMs > 0;
+  const isIdle = isWell(node) && node.idleMs > 0;
   if (field === "p99" && isIdle) return `idle for ${formatShortDuration(node.idleMs)}`;
   const isOver = (field === "p99" && node.isSlow) || (field === "pressure" && node.isPressed);
   const style = isOver ? "amber" : "text";

@@ -11,7 +11,7 @@ export class Measurements {
   byShard = new Map();
   /** The times that they refer to, as a sentence. */
   spansText = "";
-  #latest = new Latest();
+  #latest = new Latest("measurements");
   #refresh = new Refresh(REFRESH_MS, this.#latest);
 
   constructor(/** @type {Page} */ page) {

@@ -29,7 +29,7 @@ export class HeatMap {
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
-    this.heat = new HeatFetch(page, "api/storage/heat", PERIOD_MS);
+    this.heat = new HeatFetch(page, "heat", "api/storage/heat", PERIOD_MS);
     this.root = add(box, "div.over-time", undefined, { "data-part": "heat", tabindex: -1 });
     this.picture = new Picture(page, this.root, "Shards over time");
     this.sentence = add(this.root, "p.text");

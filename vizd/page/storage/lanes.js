@@ -33,8 +33,8 @@ export class Lanes {
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
-    this.spans = new WindowFetch(page, "api/storage", EVERY_MS);
-    this.fsyncs = new FsyncFetch(page, "api/storage/fsyncs", EVERY_MS);
+    this.spans = new WindowFetch(page, "lanes", "api/storage", EVERY_MS);
+    this.fsyncs = new FsyncFetch(page, "fsyncs", "api/storage/fsyncs", EVERY_MS);
     this.root = add(box, "div.over-time", undefined, { "data-part": "lanes", tabindex: -1 });
     this.picture = new Picture(page, this.root, "Storage over time");
     this.totals = add(this.root, "div.totals");

@@ -79,7 +79,7 @@ export class Picture {
     this.axis = add(this.root, "div.axis", undefined, DECORATION);
     this.tip = add(this.root, "p.tip", undefined, DECORATION);
     const listeners = {
-      pointermove: (event) => this.#hover(event, this.#cursorAt(event), this.#instantOf(event)),
+      pointermove: (event) => this.#hover(event, this.#cursorAt(event), this.#timeAt(event.offsetX)),
       pointerleave: (event) => this.#hover(event),
       pointerdown: (event) => this.#press(event),
       click: (event) => this.#isArmed && this.#act(this.#instantOf(event)),
@@ -167,6 +167,11 @@ export class Picture {
     setSlider(this.slider, row.items.indexOf(item), row.items.length - 1, [row.group, text].filter(Boolean).join(": "));
   }
 
+  /** A function that returns the time at a position, which changes as the plot moves. */
+  #timeAt(offsetX) {
+    return () => this.#instantOf({ offsetX });
+  }
+
   /** The time at the pointer; undefined beside the plot. */
   #instantOf({ offsetX }) {
     const { x, width, from, to } = this.#plot;
@@ -193,10 +198,10 @@ export class Picture {
     this.page.invalidate();
   }
 
-  #hover({ pointerType }, cursor = undefined, at = undefined) {
+  #hover({ pointerType }, cursor = undefined, timeAtPointer = undefined) {
     if (pointerType !== "mouse") return;
     this.#point(cursor);
-    this.page.hover(at);
+    this.page.hover(timeAtPointer);
   }
 
   #press(event) {

@@ -19,10 +19,13 @@ export class WindowFetch {
   isCurrent = false;
   #subject;
   #key;
-  #latest = new Latest();
-  #refresh = new Refresh(0, this.#latest);
+  #latest;
+  #refresh;
 
-  constructor(/** @type {Page} */ page, path, leastEveryMs) {
+  /** @param {string} name a key of `SOURCES` */
+  constructor(/** @type {Page} */ page, name, path, leastEveryMs) {
+    this.#latest = new Latest(name);
+    this.#refresh = new Refresh(0, this.#latest);
     this.page = page;
     this.path = path;
     this.leastEveryMs = leastEveryMs;
@@ -31,8 +34,11 @@ export class WindowFetch {
   /** What the picture lacks, as a sentence; empty if it lacks nothing. */
   get note() {
     const { answer } = this;
-    const { error } = this.#latest;
-    if (error) return `Not loaded: ${error.message}.`;
+    const { source } = this.#latest;
+    // The error of the source stays while the request is repeated.
+    const error = this.#latest.error ?? source.error;
+    if (error || source.isOverdue)
+      return `${answer ? "Out of date" : "Not loaded"}: ${error?.message ?? source.reason}.`;
     const isContinued = answer && this.page.time.isPlaying;
     if (!this.isCurrent && !isContinued) return "Loading.";
     return answer.truncated ? `Data before ${formatClock(answer.complete_from_ms)} is missing.` : "";

@@ -22,7 +22,7 @@ const RETRY_MS = 2_000;
 
 export class Comparison {
   /** A request for the earlier span, and one for the later. `#spans` and `#timelines` are such pairs, too. */
-  #latest = [new Latest(), new Latest()];
+  #latest = [new Latest("comparison"), new Latest("comparison")];
   #refresh = new Refresh(RETRY_MS, ...this.#latest);
   /** The spans as they were requested, so that they do not move when the daemon deletes old events. */
   #spans;

@@ -22,7 +22,7 @@ const DAYS = 30;
 const REFRESH_MS = 30_000;
 
 export class Days {
-  #latest = new Latest();
+  #latest = new Latest("days");
   #refresh = new Refresh(REFRESH_MS, this.#latest);
   /** The last answer of `/api/availability`, and the one that is on the page. */
   #answer;

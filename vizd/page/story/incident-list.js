@@ -16,6 +16,7 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
+import { notice } from "../ui/notice.js";
 import { middleOf } from "./days.js";
 
 /** The rows that are shown at first, and that each click on `more` adds. */
@@ -61,6 +62,7 @@ export class IncidentList {
   draw(/** @type {Model} */ { at }) {
     const { page } = this;
     const { day } = page.selection;
+    this.#dropGoneNode();
     this.#drawFilter();
     const { incidents } = page.store;
     // The daemon includes the end of a range.
@@ -86,11 +88,30 @@ export class IncidentList {
     setHidden(this.more, matching <= this.#most);
   }
 
+  /** Whether the filter has a node that the log no longer has. */
+  get #hasFormerNode() {
+    const { node } = this.#filter;
+    return node !== undefined && !this.page.nodeLabels.nodes.some(({ id }) => id === node);
+  }
+
+  /** The archive can still have incidents of such a node. Its answer is about the filter of the last frame. */
+  #dropGoneNode() {
+    const { hasHistory, isEmpty, stats, store } = this.page;
+    const { incidents } = store;
+    const { node } = this.#filter;
+    const hasAnswers = (hasHistory || isEmpty) && incidents.isLoaded && !(stats?.archive && incidents.needsArchived);
+    if (!this.#hasFormerNode || !hasAnswers) return;
+    if (incidents.withArchived().some((incident) => incident.nodes.includes(node))) return;
+    this.#change({ node: undefined });
+    notice(`Node ${node} is gone and has no matching incidents, so all nodes are listed.`);
+  }
+
   #drawFilter() {
     for (const button of this.severities.children) {
       setAttribute(button, "aria-pressed", button.dataset.severity === this.#filter.severity);
     }
     const choices = [{ id: "", title: "All nodes" }, ...this.page.nodeLabels.nodes];
+    if (this.#hasFormerNode) choices.push({ id: this.#filter.node, title: `Node ${this.#filter.node}` });
     const createOption = () => element("option");
     showEach(this.nodes, choices, createOption, (option, { id, title }) => {
       setText(option, title);

@@ -27,7 +27,7 @@ const SPARK_WIDTH = 60;
 const HISTORY_MS = 5 * 60_000;
 
 export class NodeStorage {
-  #latest = new Latest();
+  #latest = new Latest("cache history");
   #refresh = new Refresh(REFRESH_MS, this.#latest);
   /** The node that is shown, and the result of `hitRatiosOf` for it. */
   #id;

@@ -1,6 +1,7 @@
 /** One node in the story, or two side by side: its requests, its disk, its storage and its incidents. */
 import { lasts } from "../data/incidents.js";
 import { mean, median } from "../data/lists.js";
+import { lookWithFault } from "../data/model.js";
 import { formatDuration, formatMs, formatPercent, formatRate, formatShards, formatSpace } from "../text/numbers.js";
 import {
   add,
@@ -108,8 +109,10 @@ class OneNode {
 /** `up for 2 min, leads 8 shards, has replicas of 16 more`. */
 export function roleText(node, /** @type {Model} */ { shards, at }, clusterHistory) {
   const followed = shards.filter((shard) => shard.leader !== node.id && shard.replicas.includes(node.id));
-  let text = node.look.word;
-  if (node.since !== undefined) {
+  let text = lookWithFault(node).word;
+  if (node.verdict === "up" && node.fault) {
+    text += ` for ${formatDuration(at - node.fault.since)}`;
+  } else if (node.since !== undefined) {
     const bound = clusterHistory.mayVerdictBeOlder(node.id, node.since) ? "at least " : "";
     text += ` for ${bound}${formatDuration(at - node.since)}`;
   }

@@ -1,4 +1,5 @@
 /** A part of the story of a shard: each of its replicas, with what can delay the writes to it. */
+import { lookWithFault } from "../data/model.js";
 import { Storage } from "../data/storage.js";
 import { Latest, Refresh } from "../net/requests.js";
 import { formatCount, formatDuration, formatMs, formatPercent } from "../text/numbers.js";
@@ -12,8 +13,8 @@ const HOT = 0.5;
 const NOTHING_LOADED = { id: undefined, events: [], replicas: [], spanMs: NaN };
 
 export class Replicas {
-  #stateRequest = new Latest();
-  #measuresRequest = new Latest();
+  #stateRequest = new Latest("hot keys");
+  #measuresRequest = new Latest("replicas");
   #refresh = new Refresh(REFRESH_MS, this.#stateRequest, this.#measuresRequest);
   /** Of the shard `id`: the storage `events` in the state, and its `replicas`, as measured during `spanMs`. */
   #loaded = NOTHING_LOADED;
@@ -40,9 +41,10 @@ export class Replicas {
   }
 
   #describe(/** @type {Model} */ { byNode, name }, shard, node) {
-    const { look, isWatched } = byNode.get(node) ?? {};
+    const known = byNode.get(node);
+    const look = known && lookWithFault(known);
     const title = node === shard.leader ? `${name(node)}, leader` : name(node);
-    if (!look?.sendsData || isWatched) return { title, look, lines: [] };
+    if (!look?.sendsData || known.isWatched) return { title, look, lines: [] };
     const { events, replicas } = this.#loaded;
     const storage = new Storage(node);
     for (const event of events) {

@@ -24,8 +24,9 @@ const REFRESH_MS = 3_000;
 const PAST_AHEAD_MS = MINUTE_MS;
 
 export class ShardStory {
-  #latest = new Latest();
-  #refresh = new Refresh(REFRESH_MS, this.#latest);
+  #latest = new Latest("votes");
+  #laterRequest = new Latest("votes");
+  #refresh = new Refresh(REFRESH_MS, this.#latest, this.#laterRequest);
   /** The shard that is shown, and its Raft and Shard events around the shown time. */
   #id;
   #events = [];
@@ -77,12 +78,14 @@ export class ShardStory {
     const query = { types: "raft,shard", shards: id };
     // The daemon would wait for an end in the near future, so a range that reaches the present has no end.
     const end = isLive ? undefined : Math.ceil(at);
+    // Its answer would be about another shard or time.
+    if (this.#laterRequest.isWaiting) this.#laterRequest.cancel();
     const before = await this.#latest.ask("api/history", { ...query, to: end, last: MAX_EVENTS });
     if (!before) return;
     // Later events have a request of their own, so that many of them cannot displace those before the shown time.
     const laterEnd = end + PAST_AHEAD_MS;
     const laterQuery = { ...query, from: end, to: laterEnd < now ? laterEnd : undefined, limit: MAX_EVENTS };
-    const after = isLive ? { batches: [] } : await this.#latest.ask("api/history", laterQuery);
+    const after = isLive ? { batches: [] } : await this.#laterRequest.ask("api/history", laterQuery);
     if (!after) return;
     this.#events = placedEvents([...before.batches, ...after.batches]);
     page.changed();

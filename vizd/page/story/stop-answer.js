@@ -10,7 +10,7 @@ const HOLDS_MS = 20_000;
 const WORDS = { yes: ["b", "Yes."], no: ["amber", "No."], unknown: ["b", "Not known."] };
 
 export class StopAnswer {
-  #latest = new Latest();
+  #latest = new Latest("stop");
   #refresh = new Refresh(REFRESH_MS, this.#latest);
   /** The node and the state of the cluster that the last question was about. */
   #subject;

@@ -11,7 +11,7 @@ const COLUMNS = 2;
 const STALLED = "writes wait";
 
 export class StorageTable {
-  #latest = new Latest();
+  #latest = new Latest("caches");
   #refresh = new Refresh(REFRESH_MS, this.#latest);
   /** By node, its `Storage` at the shown time. */
   #storages = new Map();

@@ -1,5 +1,5 @@
 /** The texts for silences and acknowledgements, without full stops. Times are in ms since the Unix epoch. Pure. */
-import { formatDate, formatMinute } from "./clocks.js";
+import { formatDate, formatMinute, zoneName } from "./clocks.js";
 
 /** `18:30`, with the date if that is not the one of `nowMs`. */
 export function minuteText(ms, nowMs) {
@@ -7,14 +7,17 @@ export function minuteText(ms, nowMs) {
   return day + formatMinute(ms);
 }
 
+/** As `minuteText`, with the time zone. */
+export const zonedText = (ms, nowMs) => `${minuteText(ms, nowMs)} ${zoneName(ms)}`;
+
 const inBrackets = (text) => (text ? ` (${text})` : "");
 
-/** `Notifications about db-2 are silenced until 18:30 by Ana (new disk)`. A planned one also has its start. */
+/** `Notifications about db-2 are silenced until 18:30 UTC by Ana (new disk)`. A planned one also has its start. */
 export function silenceText(/** @type {Silence} */ { about, by, from_ms, until_ms, reason }, nowMs, isPlanned = false) {
   const subject = about ? `Notifications about ${about}` : "All notifications";
-  const verb = isPlanned ? `will be silenced from ${minuteText(from_ms, nowMs)}` : "are silenced";
+  const verb = isPlanned ? `will be silenced from ${zonedText(from_ms, nowMs)}` : "are silenced";
   const owner = by ? ` by ${by}` : "";
-  return `${subject} ${verb} until ${minuteText(until_ms, nowMs)}${owner}${inBrackets(reason)}`;
+  return `${subject} ${verb} until ${zonedText(until_ms, nowMs)}${owner}${inBrackets(reason)}`;
 }
 
 /** `Acknowledged by Ana at 03:12 (replacing the disk)`. */

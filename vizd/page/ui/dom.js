@@ -96,7 +96,8 @@ export function glyph(name) {
  * Show a line of text with styles in `node`, and change only what differs. A piece is a text, or a pair `[style,
  * text]`. Pieces that are falsy are left out, so that a caller can write `isNew && ["b", "new"]`.
  *
- * A style is a class, one of `STYLE_TAGS`, or empty. With the style `glyph`, the text is the name of a symbol.
+ * A style is a class, one of `STYLE_TAGS`, `#ID` for a link within the page, or empty.
+ * With the style `glyph`, the text is the name of a symbol.
  */
 export function setPieces(node, ...pieces) {
   const pairs = pieces.filter(Boolean).map(withStyle);
@@ -116,6 +117,7 @@ const shapeOf = ([style, text]) => (style === "glyph" ? [text] : style);
 function createPiece([style, text]) {
   if (!style) return text;
   if (style === "glyph") return glyph(text);
+  if (style.startsWith("#")) return element("a", text, { href: style });
   if (STYLE_TAGS.includes(style)) return element(style, text);
   return element(`span.${style}`, text);
 }

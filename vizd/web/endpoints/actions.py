@@ -11,17 +11,30 @@ from vizd.actions.all_actions import Actions
 from vizd.actions.checks import MAX_DURATION_MS, MAX_TEXT_CHARACTERS, MIN_DURATION_MS
 from vizd.actions.silences import MAX_NODES
 from vizd.actions.store import Caller
+from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.messages import actions as declared
 from vizd.messages.fields import sent_fields
 from vizd.messages.incidents import Acknowledgement, Silence
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import STRING, U32, Schema, array, integer, object_with, timestamp, with_description
+from vizd.schema.schema import (
+    STRING,
+    U32,
+    Schema,
+    array,
+    integer,
+    nullable,
+    object_with,
+    string_enum,
+    timestamp,
+    with_description,
+)
 from vizd.web.action_endpoint import ActionEndpoint, Body, read_body
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_json
 from vizd.web.endpoints.incidents import ID, find_incident
+from vizd.web.expectations import check_acknowledgement, check_own_silence, check_severity
 from vizd.web.parts import DaemonParts
 
 __all__ = [
@@ -38,6 +51,11 @@ _DURATION = integer(MIN_DURATION_MS, MAX_DURATION_MS)
 _TEXT = STRING | {"maxLength": MAX_TEXT_CHARACTERS, "description": "one line of plain text"}
 _NODE = {"anyOf": [U32, STRING | {"minLength": 1}]}
 _NODES = array(_NODE) | {"minItems": 1, "maxItems": MAX_NODES}
+_SEVERITY = nullable(string_enum(SEVERITIES))
+_EXPECTED_OF_INCIDENT = {
+    "replaces": with_description(nullable(integer()), "refuse unless its acknowledgement has this `at_ms`; null: none"),
+    "severity": with_description(_SEVERITY, "refuse unless the incident has this one"),
+}
 _MAX_MERGES = 100
 """The archive is searched for each merge that an old id has gone through."""
 
@@ -95,6 +113,8 @@ class _SilenceBody(Body):
     nodes: list[int | str] | msgspec.UnsetType = msgspec.UNSET
     reason: str = ""
     from_ms: int | msgspec.UnsetType = msgspec.UNSET
+    replaces: str | msgspec.UnsetType | None = msgspec.UNSET
+    severity: str | msgspec.UnsetType | None = msgspec.UNSET
 
     def node_texts(self) -> list[int | str]:
         """Return the nodes; none for the whole cluster. A script's empty variable must not mean that."""
@@ -120,6 +140,13 @@ class BeginSilenceEndpoint(ActionEndpoint):
                 "nodes": with_description(_NODES, "numbers, names or labels; missing: the whole cluster"),
                 "reason": _TEXT,
                 "from_ms": timestamp("a start within the next 30 days, instead of now"),
+                "replaces": with_description(
+                    nullable(STRING),
+                    "refuse unless this is the `id` of your active silence for these nodes; null: none",
+                ),
+                "severity": with_description(
+                    _SEVERITY, "refuse unless this is the worst one of the open incidents of these nodes; null: none"
+                ),
             },
         ),
         schemas=_schemas(declared.NewSilence),
@@ -129,6 +156,10 @@ class BeginSilenceEndpoint(ActionEndpoint):
     async def act(self, request: Request, actions: Actions, caller: Caller) -> dict[str, Any]:
         body = read_body(request, _SilenceBody)
         members = actions.silences.select_members(body.node_texts())
+        nodes = tuple(member.publisher.node for member in members)
+        check_own_silence(self.parts.present.silences, caller.name, nodes, body.replaces)
+        open_incidents = self.parts.incidents.between(None, None, only_open=True)
+        check_severity([each for each in open_incidents if not nodes or set(each.nodes) & set(nodes)], body.severity)
         from_ms = None if body.from_ms is msgspec.UNSET else body.from_ms
         silence, replaced = await actions.silences.begin(caller, members, body.duration_ms, body.reason, from_ms)
         describe = self.parts.present.describe_silence
@@ -173,7 +204,21 @@ def _incident_id(parts: DaemonParts, request: Request) -> str:
     return incident.id
 
 
-class _AcknowledgementBody(Body):
+class _ExpectingBody(Body):
+    replaces: int | msgspec.UnsetType | None = msgspec.UNSET
+    severity: str | msgspec.UnsetType | None = msgspec.UNSET
+
+    def check(self, parts: DaemonParts, incident_id: str) -> None:
+        """:raises ActionError: the incident is open, and not as the caller has seen it."""
+        open_id = parts.incidents.open_id_of(incident_id)
+        incident = None if open_id is None else parts.incidents.get(open_id)
+        # The action itself refuses one that has ended.
+        if incident is not None:
+            check_acknowledgement(incident, self.replaces)
+            check_severity([incident], self.severity)
+
+
+class _AcknowledgementBody(_ExpectingBody):
     note: str = ""
     duration_ms: int = DEFAULT_DURATION_MS
 
@@ -187,7 +232,9 @@ class AcknowledgeEndpoint(ActionEndpoint):
         name="acknowledge",
         summary="Acknowledge an incident, which stops its reminders",
         parameters=(ID,),
-        body=object_with({}, {"note": _TEXT, "duration_ms": _DURATION | {"default": DEFAULT_DURATION_MS}}),
+        body=object_with(
+            {}, {"note": _TEXT, "duration_ms": _DURATION | {"default": DEFAULT_DURATION_MS}} | _EXPECTED_OF_INCIDENT
+        ),
         schemas=_schemas(Acknowledgement),
         refusals=(404, 409),
     )
@@ -195,6 +242,7 @@ class AcknowledgeEndpoint(ActionEndpoint):
     async def act(self, request: Request, actions: Actions, caller: Caller) -> dict[str, Any]:
         body = read_body(request, _AcknowledgementBody)
         incident_id = _incident_id(self.parts, request)
+        body.check(self.parts, incident_id)
         acknowledgement = await actions.acknowledgements.acknowledge(caller, incident_id, body.duration_ms, body.note)
         return sent_fields(Acknowledgement, acknowledgement)
 
@@ -208,13 +256,16 @@ class WithdrawEndpoint(ActionEndpoint):
         name="withdrawAcknowledgement",
         summary="Withdraw the acknowledgement of an incident",
         parameters=(ID,),
+        body=object_with({}, _EXPECTED_OF_INCIDENT),
         schemas=_schemas(Acknowledgement),
         refusals=(404, 409),
     )
 
     async def act(self, request: Request, actions: Actions, caller: Caller) -> dict[str, Any]:
-        read_body(request, Body)
-        withdrawn = await actions.acknowledgements.withdraw(caller, _incident_id(self.parts, request))
+        body = read_body(request, _ExpectingBody)
+        incident_id = _incident_id(self.parts, request)
+        body.check(self.parts, incident_id)
+        withdrawn = await actions.acknowledgements.withdraw(caller, incident_id)
         return sent_fields(Acknowledgement, withdrawn)
 
 

@@ -87,7 +87,9 @@ class _DownloadEndpoint(PacedEndpoint[DaemonParts]):
             self.run_response(request, write())
         return NOT_DONE_YET
 
-    async def _write_file(self, request: Request, from_ms: int | None, to_ms: int | None, if_empty: str) -> None:
+    async def _write_file(
+        self, request: Request, from_ms: int | None, to_ms: int | None, if_empty: str, incident_id: str | None = None
+    ) -> None:
         """Write a time span of the log, as far as it is final.
 
         :param if_empty: the text of the refusal if the span has no events.
@@ -106,7 +108,9 @@ class _DownloadEndpoint(PacedEndpoint[DaemonParts]):
             url = self._daemon_url(request)
             try:
                 self._check_events(from_ms, to_ms)
-                await write_file(self.parts, paced, from_ms, to_ms, wait=paced.wait_until_ready, url=url)
+                await write_file(
+                    self.parts, paced, from_ms, to_ms, wait=paced.wait_until_ready, url=url, incident_id=incident_id
+                )
             except NoWindows:
                 paced.write(self.send_refusal(request, Refused(410, "gone", if_empty)))
             paced.finish()
@@ -190,7 +194,7 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         # The margin has only what has happened so far. It is no reason to wait, or to call the file incomplete.
         if to_ms is not None and to_ms > self.parts.now_ms():
             to_ms = None
-        return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty))
+        return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty, incident.id))
 
     def _needs_archive(self, incident: Incident, entry: Entry, wanted_part: str | None) -> bool:
         """Return whether a part is requested, or the archive has more of the incident than the log."""

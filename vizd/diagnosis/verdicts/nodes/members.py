@@ -202,6 +202,10 @@ class Members:
 
     # Questions about several nodes.
 
+    def simulated_nodes(self) -> list[int]:
+        """Return the members that are simulated, in order."""
+        return sorted(node for node, member in self.evidence.items() if is_simulated(member.incarnation))
+
     @property
     def are_all_down(self) -> bool:
         """Whether there are members, and all are probably down. A node that may still reconnect is not."""
