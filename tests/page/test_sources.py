@@ -48,6 +48,7 @@ SOURCES = (
     Row("present", "silences", r"GET /api/silences"),
     Row("present", "spare replicas", r"GET /api/spares"),
     Row("present", "reachability", r"GET /api/reachability"),
+    Row("present", "notifications", r"GET /api/notifications"),
     Row("present", "caches of all nodes", r"GET /api/state\?types=cache"),
     Row("present", "heat map", r"GET /api/storage/heat"),
     Row("present", "archived incidents", r"GET /api/incidents\?.*max_archived"),

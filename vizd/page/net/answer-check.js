@@ -11,6 +11,7 @@ const FIELDS = {
   "api/history": "batches",
   "api/incidents": "incidents",
   "api/insight": "thresholds",
+  "api/notifications": "notifications",
   "api/ok-to-stop": "answer",
   "api/reachability": "sides",
   "api/shards": "shards",

@@ -31,6 +31,7 @@ export const SOURCES = {
   "shown time": { subject: "shown time", view: "#page[data-past]" },
   step: { subject: "time of the step", view: "#page[data-past]" },
   pointer: { subject: "faults at the pointer", view: "#plot" },
+  notifications: { subject: "notifications", view: "[data-part=incident]" },
   reachability: { subject: "reachability", view: "#story-body" },
   spares: { subject: "spare replicas", view: "#page" },
   coverage: { subject: "gaps in the events", view: "#plot" },

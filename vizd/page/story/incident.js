@@ -9,6 +9,7 @@ import { DAY_MS } from "../text/numbers.js";
 import { add, element, part, setAttribute, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
 import { manualAddress, manualLink } from "../ui/manual.js";
 import { drawIncidentRows } from "./incident-list.js";
+import { Notified } from "./notified.js";
 import { MAX_NODES, ReachabilityGrid } from "./reachability-grid.js";
 import { paintSpark } from "./spark.js";
 import { Steps } from "./steps.js";
@@ -42,6 +43,7 @@ export class IncidentStory {
     this.notUpList = add(this.notUp.body, "ul.not-up");
     this.happened = part(this.root, "What happened");
     this.steps = new Steps(page, this.happened.body);
+    this.notified = new Notified(page, this.happened.body);
     this.others = add(this.happened.body, "ul.incidents");
     this.reachability = new ReachabilityGrid(page, this.root);
     this.changes = part(this.root, "What changed");
@@ -60,6 +62,7 @@ export class IncidentStory {
     this.#drawOutcome(incident, then, end);
     this.#drawSpan(incident, end);
     this.steps.draw(incident, { isNarrow: this.#isNarrow });
+    this.notified.draw(incident);
     const others = page.incidentsThen.filter((other) => lasts(other) && other.id !== incident.id);
     drawIncidentRows(this.others, others, page);
     this.#drawReachability(then, model);
