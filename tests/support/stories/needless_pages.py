@@ -133,7 +133,7 @@ def _ended_doubt(story: Story, ring: Ring, earlier: list[Ring]) -> Doubt | None:
     if not earlier:
         return None
     open_alerts = [each for each in earlier if each.is_open(ring.at_s)]
-    if _first_names_node(story, ring, open_alerts):
+    if _first_names_node(story, ring, earlier):
         return Doubt.UNKNOWN_NODE
     previous = earlier[-1]
     if _CERTAIN_STOP.search(ring.told.text) and not _CERTAIN_STOP.search(previous.told.text):
@@ -147,12 +147,14 @@ def _ended_doubt(story: Story, ring: Ring, earlier: list[Ring]) -> Doubt | None:
     return Doubt.POSSIBLE_LOSS if is_flushing and ABOUT_LOSS.search(ring.told.text) and not is_known else None
 
 
-def _first_names_node(story: Story, ring: Ring, open_alerts: list[Ring]) -> bool:
+def _first_names_node(story: Story, ring: Ring, earlier: list[Ring]) -> bool:
     """An outage can page before the events show which node has failed. That node needs an alert, too."""
+    open_alerts = [each for each in earlier if each.is_open(ring.at_s)]
     for fault in story.faults:
         if fault.kind not in _TOPICS_OF_UNKNOWN or not fault.span.has(ring.at_s):
             continue
-        if not any(each.at_s >= fault.at_s and names(each.told, OUTAGE) for each in open_alerts):
+        # The outage can be over before a start counts as hanging.
+        if not any(each.at_s >= fault.at_s and names(each.told, OUTAGE) for each in earlier):
             continue
         for node in fault.nodes:
             subject = Subject(_TOPICS_OF_UNKNOWN[fault.kind], node)
