@@ -9,6 +9,7 @@ from tests.support.durations import record_duration
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.stop_questions import SimulatedQuestions
+from tests.support.stories.draw import draw_story
 from tests.support.stories.rolling_restart import DOWN_S, harmful_restarts, play_with_restarts
 from tests.support.stories.story import Fault, Kind, Span, Story
 from vizd.diagnosis.incidents.present import Present
@@ -221,6 +222,10 @@ class StoryTests(SynchronousTestCase):
         outcome, restarts = play_with_restarts(self.STORY)
         self.assertEqual({restart.node for restart in restarts}, {1, 2, 3})
         self.assertEqual(list(harmful_restarts(self.STORY, outcome, restarts)), [])
+
+    def test_a_node_that_wakes_up_does_not_stand_in_for_the_replica_that_has_replaced_it(self) -> None:
+        story = draw_story(900_089)
+        self.assertEqual(list(harmful_restarts(story, *play_with_restarts(story))), [])
 
     def test_restarts_that_ignore_the_answer_do(self) -> None:
         story = Story(1, nodes=3, faults=(), idle=(Span(20 + DOWN_S, 21 + DOWN_S),))

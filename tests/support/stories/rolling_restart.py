@@ -8,7 +8,7 @@ from tests.support.sim.stop_questions import SimulatedQuestions
 from tests.support.stories.outcome import Outcome
 from tests.support.stories.play import Player
 from tests.support.stories.receivers import PAGER
-from tests.support.stories.story import OF_PROCESS, Span, Story
+from tests.support.stories.story import OF_PROCESS, Kind, Span, Story
 from vizd.eventlog.requests import BeginSilence
 from vizd.messages.stops import OkToStop
 
@@ -90,6 +90,7 @@ class _RestartingPlayer(Player):
             self._node = next(self._turns)
 
     def _own_faults(self, node: int) -> list[Span]:
-        of_story = [fault.span for fault in self._story.faults if node in fault.nodes and fault.kind in OF_PROCESS]
+        kinds = (*OF_PROCESS, Kind.BRIEF_TWIN)
+        of_story = [fault.span for fault in self._story.faults if node in fault.nodes and fault.kind in kinds]
         restarts = [Span(at_s, at_s + DOWN_S) for restarted, at_s in self.restarts if restarted == node]
         return of_story + restarts

@@ -219,8 +219,12 @@ class EvidenceChecks(StatusChecks):
         if sample is None or leader is None or leader == node:
             return False
         replica = shard.group.replicas[node]
+        stored_ms = _stored_ms(replica)
+        # A node that wakes up can report a shard that has moved away meanwhile. It never stores a write of it.
+        if not stored_ms and node in self._shards.disks.evidence:
+            stored_ms = replica.first_s * 1_000
         # That write is older than the sample, so the follower has had the time to report it.
-        if 0 < _stored_ms(replica) < sample.written_ms.get(number, 0) - _FOLLOWING_MS:
+        if 0 < stored_ms < sample.written_ms.get(number, 0) - _FOLLOWING_MS:
             return True
 
         of_follower, of_leader = (node, number), (leader, number)
