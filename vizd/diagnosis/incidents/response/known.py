@@ -77,6 +77,10 @@ class Circumstances(NamedTuple):
         """Return whether another incident has reported a fault. A loss needs its own alert, which stays open."""
         return not fault.is_loss and any(other.has(fault) for other in self.others)
 
+    def has_paged_stop(self, shard: int, from_ms: int) -> bool:
+        """Return whether a page about any incident has covered the stop of a shard that began at this time."""
+        return any(other.page_ms >= from_ms and shard in other.outage.shards for other in self.others)
+
 
 class Known(msgspec.Struct):
     """The names of the fields are stored.
@@ -312,7 +316,8 @@ class Known(msgspec.Struct):
         is_outage_known = outage.size > 0 or any(fault.kind == ENGINE for fault in self.faults)
         others = [other.outage for other in circumstances.others]
         # If no page has named a cause, far more shards can show one, and bring other advice.
-        may_show_cause = outage_size(incident) >= 2 * outage.size and not any(each.is_of_node for each in self.faults)
+        causes = (*self.faults, *filter(circumstances.silenced.covers, present.starts_ms))
+        may_show_cause = outage_size(incident) >= 2 * outage.size and not any(each.is_of_node for each in causes)
         further = outage.find_further(
             incident, others, self.page_ms if is_outage_known and not may_show_cause else None
         )
@@ -332,7 +337,12 @@ class Known(msgspec.Struct):
         _, resumed_ms = circumstances.pause_ms
         known_until_ms = max(self.page_ms, resumed_ms + 2 * RECONNECT_MS)
         recurring = set(incident.headline.recurring_shards)
-        returns_ms = [stop.from_ms for stop in incident.headline.stops if not recurring.isdisjoint(stop.shards)]
+        returns_ms = [
+            stop.from_ms
+            for stop in incident.headline.stops
+            for shard in recurring.intersection(stop.shards)
+            if not circumstances.has_paged_stop(shard, stop.from_ms)
+        ]
         starts_ms = [*further.values(), *(at_ms for at_ms in returns_ms if at_ms > known_until_ms)]
         has_long_stop = outage.has_long_stop(starts_ms, now_ms)
         # After a repair, further shards stop for their elections.
