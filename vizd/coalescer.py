@@ -359,6 +359,7 @@ class Coalescer(Service):
             self._loop.wake()
             # A window starts at the builder's previous tick. Without this empty one, it would include the whole sleep.
             try:
-                self._build_window(())
+                if self._can_append():
+                    self._build_window(())
             except Exception as why:
                 self._report_failure(why)
