@@ -104,6 +104,7 @@ class Impact(TypedDict):
         "the longest time for which shards can have taken no writes: from the failure until they were known to take"
         " writes again. 0 if that was not recorded",
     ]
+    is_recovery_unknown: Annotated[bool, "a shard may still take no writes, so the outage can outlast `outage_ms`"]
     has_failed_writes: Annotated[bool, "nodes counted writes that failed or were overdue"]
     may_have_failed_writes: Annotated[
         bool,

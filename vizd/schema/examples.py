@@ -99,6 +99,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
             "unknown_shards": 0,
             "unknown_ms": 0,
             "outage_ms": 4500,
+            "is_recovery_unknown": False,
             "has_failed_writes": False,
             "may_have_failed_writes": False,
             "stops": 1,

@@ -1,9 +1,18 @@
 """Units of time, Unix times as people give them, and durations in words."""
 
 import re
+from collections.abc import Callable
 from decimal import Decimal
 
-__all__ = ["DAY_MS", "duration_text", "exact_duration_text", "parse_unix_time", "two_units_text", "unix_time_ms"]
+__all__ = [
+    "DAY_MS",
+    "duration_text",
+    "exact_duration_text",
+    "parse_unix_time",
+    "two_units_text",
+    "unix_time_ms",
+    "upper_bound_text",
+]
 
 DAY_MS = 86_400_000
 _UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
@@ -33,6 +42,16 @@ def duration_text(duration_ms: int) -> str:
     if duration_ms >= _SECONDS_SHOWN_BELOW_MINUTES * 60_000:
         duration_ms -= duration_ms % 60_000
     return two_units_text(duration_ms)
+
+
+def upper_bound_text(duration_ms: int, format_duration: Callable[[int], str] = duration_text) -> str:
+    """Return a duration rounded up, with a function that rounds down. A bound must not be less than the truth."""
+    for unit_ms in 100, 1_000, 60_000, 3_600_000:
+        rounded_ms = duration_ms + -duration_ms % unit_ms
+        shows_unit = format_duration(rounded_ms - 1) != format_duration(rounded_ms)
+        if shows_unit:
+            return format_duration(rounded_ms)
+    return format_duration(duration_ms)
 
 
 def two_units_text(duration_ms: float) -> str:

@@ -36,6 +36,7 @@ class DescribeTests(ScriptedTests):
                 "shards": 4,
                 "no_writes_ms": 7_150,
                 "outage_ms": 7_150,
+                "is_recovery_unknown": False,
                 "stops": 1,
                 "may_have_lost_data": False,
                 "unknown_shards": 0,

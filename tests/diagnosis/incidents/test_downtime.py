@@ -57,7 +57,7 @@ class EndTests(DowntimeTests):
         incident = self.cluster.one()
         self.assertEqual(incident.to_ms, self.stop_ms + 2_000)
         self.assertApproximates(incident.impact.no_writes_ms, 10_000, 100)
-        self.assertEqual(incident.rest, "3 shards took no writes for up to 9 s.")
+        self.assertEqual(incident.rest, "3 shards took no writes for up to 10 s.")
         self.assertIn("UTC, after 9 s", report(incident))
         last_steps = [(step.at_ms - self.stop_ms, step.text) for step in incident.steps[-2:]]
         back = (1_000, "Nodes 2 and 3 came back with new processes.")
@@ -86,15 +86,15 @@ class EndTests(DowntimeTests):
         cluster.report("Alive", [1, 2, 3], by=[1, 2, 3])
         cluster.apply(40, 1, 2, 3)
         incident = cluster.one()
-        self.assertIn("3 shards took no writes for at most 1 min 8 s. The exact end is not known", incident.rest)
+        self.assertIn("3 shards took no writes for at most 1 min 9 s. The exact end is not known", incident.rest)
         self.assertIn("Ended: not known; by ", report(incident))
-        self.assertIn("It lasted at most 1 min 8 s.", cluster.incidents.summary().also)
+        self.assertIn("It lasted at most 1 min 9 s.", cluster.incidents.summary().also)
         self.assertLess(self.time_in("no"), 9_000)
 
     def test_a_buffer_that_has_overflowed_gives_an_upper_limit(self) -> None:
         self.come_back(lost=500)
         [incident] = [each for each in self.cluster.all_incidents() if each.impact.shards]
-        self.assertIn("for at most 9 s. The exact end is not known", incident.rest)
+        self.assertIn("for at most 10 s. The exact end is not known", incident.rest)
 
     def test_the_writes_that_a_new_process_replays_end_no_outage(self) -> None:
         cluster = self.cluster
@@ -113,7 +113,7 @@ class EndTests(DowntimeTests):
         cluster.start(2, 3)
         cluster.report("Alive", [1, 2, 3], by=[1, 2, 3])
         cluster.apply(40, 1, 2, 3)
-        self.assertEqual(cluster.one().rest, "3 shards took no writes for up to 1 min 23 s.")
+        self.assertEqual(cluster.one().rest, "3 shards took no writes for up to 1 min 24 s.")
 
 
 class UnconfirmedTests(DowntimeTests):
@@ -135,7 +135,7 @@ class UnconfirmedTests(DowntimeTests):
         cluster.start(2, 3)
         cluster.report("Alive", [1, 2, 3], by=[1, 2, 3])
         cluster.apply(40, 1, 2, 3)
-        self.assertEqual(cluster.one().rest, "3 shards took no writes for up to 1 min 21 s.")
+        self.assertEqual(cluster.one().rest, "3 shards took no writes for up to 1 min 22 s.")
 
     def test_an_outage_that_ends_in_the_downtime_counts_until_then(self) -> None:
         cluster = self.cluster

@@ -34,7 +34,7 @@ class LimitTests(ScriptedTests):
         self.assertEqual(cluster.said(), "[critical] Node 2 has left. 341 shards take no writes.")
         cluster.replace_leader(2, 1)
         cluster.wait(31)
-        self.assertEqual(cluster.one().rest, "341 shards took no writes for up to 4 s.")
+        self.assertEqual(cluster.one().rest, "341 shards took no writes for up to 5 s.")
         self.assertIn("341 shards take writes again.", cluster.steps())
 
     def test_more_shards_than_a_list_has(self) -> None:

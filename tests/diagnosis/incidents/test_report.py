@@ -40,7 +40,7 @@ class ReportTests(SynchronousTestCase):
         [incident] = played("norikv/two-killed").incidents.between(None, None)
         text = report(incident)
         # The clients of this recording could not write for 37.7 s.
-        self.assertTrue(text.startswith("# Nodes 1 and 3 died.\n\n6 shards took no writes for up to 39 s.\n"), text)
+        self.assertTrue(text.startswith("# Nodes 1 and 3 died.\n\n6 shards took no writes for up to 40 s.\n"), text)
         for line in (
             "- Ended: 2025-12-06 05:48:06.2 UTC, after 1 min",
             "- 6 shards took no writes for up to 39.8 s.",

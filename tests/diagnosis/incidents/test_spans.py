@@ -52,7 +52,7 @@ class DurationTests(ScriptedTests):
         cluster.send(*(cluster.election(1, shard, term=2) for shard in cluster.shards))
         cluster.apply(40, 1, 2, 3)
         incident = cluster.one()
-        self.assertEqual(incident.rest, "12 shards took no writes for up to 35 s.")
+        self.assertEqual(incident.rest, "12 shards took no writes for up to 36 s.")
         self.assertLess(incident.impact.unknown_ms, 1_000)
 
     def test_the_summary_has_the_start_and_the_duration_of_the_incident(self) -> None:

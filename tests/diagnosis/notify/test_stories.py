@@ -227,6 +227,21 @@ class OneFaultTests(StoryCase):
         story = story_of(Fault(Kind.HANGING_DISK, 10, {1: 45}), Fault(Kind.CRASH, 25, {2: 45}), has_swim=False)
         self.assertEqual(len(self.rings(story)), 2)
 
+    def test_an_outage_rings_without_swim_if_no_election_follows_the_death_of_a_leader(self) -> None:
+        faults = Fault(Kind.PARTITION, 15, {2: 50}), Fault(Kind.CRASH, 17.5, {1: 50})
+        self.check(story_of(*faults, has_swim=False))
+
+    def test_the_page_about_a_stall_names_the_disk_that_hangs_beneath_it(self) -> None:
+        faults = Fault(Kind.HANGING_DISK, 15, {3: 62}), Fault(Kind.STALL, 17.5, {3: 62})
+        self.check(Story(5094, 3, faults, downtimes=(Span(10, 20),)))
+
+    def test_a_page_names_a_node_that_an_ending_incident_has_reported_before(self) -> None:
+        self.check(draw_story(5193))
+
+    def test_an_outage_that_another_incident_has_paged_ends_no_acknowledgement(self) -> None:
+        faults = Fault(Kind.TWIN, 45, {3: 117}), Fault(Kind.STALL, 71.5, {1: 129.5})
+        self.check(Story(5114, 3, faults, has_seeds=True, on_call=OnCall(after_s=4.5, for_s=1_000)))
+
 
 class PlannedWorkTests(StoryCase):
     RESTARTS = (Fault(Kind.CRASH, 15, {1: 27}), Fault(Kind.CRASH, 45, {2: 57}), Fault(Kind.CRASH, 75, {3: 87}))

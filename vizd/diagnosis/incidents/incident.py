@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.diagnosis.verdicts.phrases import duration_text, upper_bound_text
 from vizd.eventlog.window import Position
 from vizd.messages import incidents as declared
 from vizd.messages.fields import sent_fields
@@ -126,6 +126,7 @@ class Impact:
     :ivar is_upper_limit: an outage may have ended earlier than these times say, while the daemon did not run.
     :ivar outage_ms: as ``no_writes_ms``, for the whole outage and ``in_outage_ms``.
     :ivar in_outage_ms: since when a shard may take no writes; ``None`` if all have recovered.
+    :ivar is_recovery_unknown: the findings about the shards are over, but one of these may still take no writes.
     """
 
     shards: int = 0
@@ -145,6 +146,7 @@ class Impact:
     is_upper_limit: bool = False
     outage_ms: int = 0
     in_outage_ms: int | None = None
+    is_recovery_unknown: bool = False
 
     def __post_init__(self) -> None:
         # The incidents that release 1.1.0 has stored have only ``has_failed_writes``.
@@ -336,8 +338,8 @@ class Incident:
 
     def duration_text(self, ended_ms: int) -> str:
         """Return how long it lasted until its problems ended, such as "36 s" or "at most 36 s"."""
-        duration = duration_text(ended_ms - self.from_ms)
-        return f"at most {duration}" if self.headline.is_end_unknown else duration
+        lasted_ms = ended_ms - self.from_ms
+        return f"at most {upper_bound_text(lasted_ms)}" if self.headline.is_end_unknown else duration_text(lasted_ms)
 
     def last_ms(self, margin_ms: int) -> int | None:
         """Return the time at which its incident file ends; ``None`` while it is open.

@@ -7,7 +7,7 @@ the plural. ``labels`` fills in the nodes.
 import re
 from collections.abc import Collection, Sequence
 
-from vizd.util.time_units import DAY_MS, duration_text, exact_duration_text
+from vizd.util.time_units import DAY_MS, duration_text, exact_duration_text, upper_bound_text
 
 __all__ = [
     "DAY_MS",
@@ -19,6 +19,7 @@ __all__ = [
     "joined",
     "shard_count",
     "shards_text",
+    "upper_bound_text",
 ]
 
 MAX_LISTED = 8

@@ -119,6 +119,23 @@ class StartTests(DeathTests):
             self.cluster.wait(120)
             self.assertEqual(self.cluster.titles(), [], name)
 
+    def test_fsyncs_together_with_the_leader_end_the_death_only_long_after_the_start(self) -> None:
+        for seconds, kinds in (10, ["failure"]), (25, []):
+            self.make_cluster()
+            self.restart()
+            self.confirm()
+            self.cluster.write(seconds, 1, 2, 3)
+            self.wait_until(60)
+            self.assertEqual(self.cluster.kinds(), kinds, seconds)
+
+    def test_a_second_process_that_has_connected_for_a_moment_starts_no_restart_loop(self) -> None:
+        real = self.cluster.mark(3, connected=True)
+        self.restart()
+        self.cluster.close(3)
+        self.cluster.send(marks=[replace(real, last_seq=7)])
+        self.restart()
+        self.assertNotIn("restart-loop", self.cluster.rules())
+
     def test_a_slow_start_after_a_leave_is_quiet(self) -> None:
         self.cluster.leave(3)
         self.cluster.start(3)

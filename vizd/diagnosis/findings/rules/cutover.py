@@ -11,8 +11,8 @@ import msgspec
 from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Wording, after_s
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
+from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.phrases import duration_text
-from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.window import Position
 
 __all__ = ["CutoverWithoutSnapshot"]
@@ -27,7 +27,7 @@ _PROBLEM = "{shard} moved before [its snapshot was|their snapshots were] done"
 class _Move(msgspec.Struct, array_like=True):
     """A move of a shard that has not been cut over yet.
 
-    :ivar since_ms: when the move was first reported.
+    :ivar since_ms: when the first reported step happened.
     :ivar position: the position in the log after the window with that report.
     :ivar is_copied: the snapshot is done.
     :ivar reporters: the nodes that have reported the move.
@@ -65,7 +65,7 @@ class CutoverWithoutSnapshot(Rule):
         f"The end of the snapshot is reported, the shard moves again, or {duration_text(_LAPSES_AFTER_MS)} have passed."
     )
     limitations = (
-        "A move is not checked if only its cutover was reported, or if the daemon paused during it and a reporter's"
+        "A move is not checked if only its cutover was reported, or if the daemon paused during it and a replica's"
         " process has not returned."
     )
     kinds = ("Shard.Plan", "Shard.SnapshotStart", "Shard.SnapshotDone", "Shard.Cutover")
@@ -91,7 +91,8 @@ class CutoverWithoutSnapshot(Rule):
         """Record a step before the cutover. A plan starts a new move."""
         move = self._moves.get(event.shard)
         if event.kind == "Plan" or move is None:
-            move = _Move(since_ms=self.cluster.time.now_ms, position=self.cluster.time.position)
+            since_ms = event_time_ms(event, self.cluster.members, self.cluster.time.now_ms)
+            move = _Move(since_ms=since_ms, position=self.cluster.time.position)
         # If another snapshot starts, an earlier one that was done no longer counts.
         move.is_copied = event.kind == "SnapshotDone"
         move.step_ts = event.ts
@@ -104,7 +105,7 @@ class CutoverWithoutSnapshot(Rule):
         # The move is removed, so that a second report of the same cutover is ignored.
         move = self._moves.pop(event.shard, None)
         # A restated cutover has happened at some earlier time, and the log may lack the steps before it.
-        if move is None or move.is_copied or event.restated or self._may_lack_steps(move):
+        if move is None or move.is_copied or event.restated or self._may_lack_steps(move, event.shard):
             return
         self.cases.report_condition(
             {"shard": event.shard},
@@ -114,9 +115,11 @@ class CutoverWithoutSnapshot(Rule):
             evidence=(move.position,),
         )
 
-    def _may_lack_steps(self, move: _Move) -> bool:
-        """Return whether a reporter may have ended with steps in its buffer, which it kept during a daemon's pause."""
+    def _may_lack_steps(self, move: _Move, shard: int | None) -> bool:
+        """Return whether a node may have ended with steps in its buffer, which it kept during a daemon's pause."""
         if move.since_ms >= self.cluster.time.listening_ms:
             return False
-        reporters = map(self.cluster.members.get, move.reporters)
-        return any(each is None or each.stream != TALKING or each.process_ms > move.since_ms for each in reporters)
+        # Any replica may have become the leader during the pause.
+        nodes = {node for node in self.cluster.members.evidence if shard in self.cluster.shards.of_node(node)}
+        members = map(self.cluster.members.get, nodes | move.reporters)
+        return any(each is None or (each.away_ms or each.process_ms) > move.since_ms for each in members)

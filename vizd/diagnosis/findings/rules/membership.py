@@ -293,6 +293,9 @@ class RestartLoop(Rule):
             self._left.set_newest(node, True)
             self._restarts_ms.pop(node, None)
             self.cases.close_case({"node": node})
+        elif reason == "restarted" and not self.cluster.members[node].is_new:
+            # An earlier process has its number again, so the one in between was no restart either.
+            self._restarts_ms.set_newest(node, self._restarts_ms.get(node, [])[:-1])
         elif reason == "restarted":
             had_left = self._left.pop(node, False)
             if not had_left:

@@ -70,6 +70,8 @@ class WritesOverdue(Rule):
         self._engines: Subjects[Engine, _Overdue] = self.create_subjects("engines", tuple[Engine, _Overdue])
         self._counts: Subjects[Engine, int] = self.create_subjects("counts", tuple[Engine, int])
         """How many overdue writes each of these engines has reported."""
+        self._stalled: Subjects[Engine, bool] = self.create_subjects("stalled", tuple[Engine, bool])
+        """Those of them that had a finding meanwhile, such as one about a stall."""
 
     def is_idle(self, kinds: Container[str]) -> bool:
         return not self._engines and _OVERDUE not in kinds
@@ -81,6 +83,9 @@ class WritesOverdue(Rule):
         if event.kind == "WritesOverdue":
             self._counts.set_newest(engine, self._counts.get(engine, 0) + event.data["count"])
             self._engines.set_newest(engine, _Overdue(self.cluster.time.now_ms, has_succeeded=False))
+            shard = None if event.shard is None else self.cluster.shards.evidence.get(event.shard)
+            if shard is not None and event.subject_node in shard.stalled:
+                self._stalled.set_newest(engine, True)
             detail = f"Writes to {self.cluster.engine_text(event)} have not ended after 5 s: they have failed, or hang."
             self.cases.report_condition(event.engine_subject, detail, witnesses=(event.node,))
         elif engine in self._engines:
@@ -91,8 +96,9 @@ class WritesOverdue(Rule):
         ended = event.data["writes_ended"]
         # Some writes always end a second after they began. So only a burst shows that the overdue ones have ended.
         has_caught_up = 0 < self._counts.get(event.engine, 0) <= ended - begun and ended >= 2 * begun
-        # The engine counts as stalled for as long as the finding is open, also for a shard that it begins to lead.
-        if has_caught_up and self.cases.is_current_problem(event.engine_subject):
+        # The engine counts as stalled for as long as a finding is open, also for a shard that it begins to lead.
+        # Without any finding, the case goes on, so that frequent short delays add up.
+        if has_caught_up and (event.engine in self._stalled or self.cases.is_current_problem(event.engine_subject)):
             self._end(event.engine)
         elif ended:
             self._engines.set_newest(event.engine, overdue._replace(has_succeeded=True))
@@ -114,6 +120,7 @@ class WritesOverdue(Rule):
     def _end(self, engine: Engine) -> None:
         del self._engines[engine]
         self._counts.pop(engine, None)
+        self._stalled.pop(engine, None)
         self.cases.end_condition(subject_of(engine))
 
     def _has_all_counters(self, node: int, from_ms: int) -> bool:

@@ -87,7 +87,9 @@ class VersionWriter:
     def _add_last_version(self, incident: Incident, at_ms: int) -> None:
         self._descriptions.drop_incident(incident.id)
         observation = self._observer.observation(incident)
-        self._add_version(replace(incident, observation=observation), at_ms)
+        # The time of an outage whose end is not known counts until now, and no further.
+        impact = replace(incident.as_of(at_ms).impact, in_outage_ms=None)
+        self._add_version(replace(incident, observation=observation, impact=impact), at_ms)
 
     def write_merged(self, merge: Merge) -> None:
         """Make the last version of an incident that has become a part of another one, unless it has no version yet."""

@@ -77,6 +77,10 @@ class Circumstances(NamedTuple):
         """Return whether another incident has reported a fault. A loss needs its own alert, which stays open."""
         return not fault.is_loss and any(other.has(fault) for other in self.others)
 
+    def has_alert_elsewhere(self, fault: Fault) -> bool:
+        """The same, and that incident still has the fault. Otherwise its alert can close while the fault lasts."""
+        return not fault.is_loss and any(other.has(fault) and fault not in dict(other.ends_ms) for other in self.others)
+
     def has_paged_stop(self, shard: int, from_ms: int) -> bool:
         """Return whether a page about any incident has covered the stop of a shard that began at this time."""
         return any(other.page_ms >= from_ms and shard in other.outage.shards for other in self.others)
@@ -124,10 +128,11 @@ class Known(msgspec.Struct):
         self._forget_ended(incident, present, circumstances)
         self._take_late_evidence(incident, present, circumstances.silenced)
         self._forget_disproved(incident, present)
-        excused = self._excuse_flushes(incident, present, now_ms) | self._excuse_disks(present, now_ms)
-        unknown = self._find_unknown(incident, present, circumstances) - excused
-        # The message that first names a fault must not be good news.
-        is_calm = circumstances.may_be_better and all(fault.kind == MINOR for fault in unknown)
+        unnamed = self._find_unknown(incident, present, circumstances) - self._excuse_flushes(incident, present, now_ms)
+        unknown = unnamed - self._excuse_disks(present, now_ms)
+        # The message that first names a fault must not be good news. A disk is named only when its node is back.
+        nameable = unknown | {fault for fault in unnamed if Fault(AWAY, fault.node) not in present.starts_ms}
+        is_calm = circumstances.may_be_better and all(fault.kind == MINOR for fault in nameable)
         self._forget_working_shards(incident, circumstances)
         self.outage.follow_size(incident, now_ms, is_calm=is_calm)
 
@@ -161,7 +166,7 @@ class Known(msgspec.Struct):
 
         added = self._find_unknown(incident, PresentFaults.of(incident), circumstances)
         # This incident may join the other one before its page goes out, and must not bring news then.
-        reported = {each for each in added if each.kind != MINOR and not circumstances.is_known_elsewhere(each)}
+        reported = {each for each in added if each.kind != MINOR and not circumstances.has_alert_elsewhere(each)}
         reported |= set(news) - {SEVERITY}
         # These nodes are in the title, even if they run at this instant.
         named = {Fault(AWAY, node) for node in incident.headline.looping_nodes}
@@ -209,9 +214,7 @@ class Known(msgspec.Struct):
             else:
                 precedes_page = fault.kind in _HARMFUL_KINDS and from_ms is not None and from_ms <= self.page_ms
                 is_inherited = self.lacks_nodes and not silenced.covers(fault)
-                # For the disk of a node that is only known to be away, see ``_excuse_disks``.
-                kinds = (*_DISK_KINDS, ENGINE) if fault.kind in _DISK_KINDS else _HARMFUL_KINDS
-                is_known = is_inherited or (precedes_page and self._has_harm(fault.node, kinds))
+                is_known = is_inherited or (precedes_page and self._has_harm(fault.node, _alike_kinds(fault, present)))
             if is_known:
                 self.faults |= {fault}
         self.lacks_nodes &= incident.headline.problems is None
@@ -349,3 +352,14 @@ class Known(msgspec.Struct):
         if outage.has_doubled(incident, now_ms - self.news_ms) and (has_long_stop or not is_mending):
             return {OUTAGE if may_spread else GROWTH}
         return {OUTAGE} if has_long_stop and may_spread else set()
+
+
+def _alike_kinds(fault: Fault, present: PresentFaults) -> Sequence[str]:
+    """Return the kinds of the faults of a node that can be the same failure as this one."""
+    if fault.kind not in _DISK_KINDS:
+        return _HARMFUL_KINDS
+    # For the disk of a node that is only known to be away, see ``Known._excuse_disks``.
+    failed_ms = present.starts_ms[fault] or 0
+    stalled_ms = present.starts_ms.get(Fault(ENGINE, fault.node)) or failed_ms
+    has_stalled_before = failed_ms - stalled_ms > _OUTLASTS_MS
+    return _DISK_KINDS if has_stalled_before else (*_DISK_KINDS, ENGINE)

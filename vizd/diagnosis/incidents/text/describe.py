@@ -209,7 +209,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         totals=total_sentences(cluster, affected) or side_sentences(cluster, effects, text.sides),
         about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
         is_recurring=bool(affected.recurring),
-        failed_disks=_failed_disks(cluster, affected),
+        failed_disks=_failed_disks(cluster, affected, lasting),
         recurring_shards=tuple(sorted(affected.recurring)[:MAX_NUMBERS]),
         stops=affected.newest_stops(lasting, MAX_NUMBERS),
         down_nodes=tuple(sorted(down)),
@@ -251,8 +251,10 @@ def _current_problems(lasting: Sequence[Problem]) -> tuple[Outline, ...]:
     return tuple({(each.kind, each.node, each.severity): each for each in newest_first}.values())
 
 
-def _failed_disks(cluster: Cluster, affected: AffectedShards) -> tuple[Outline, ...]:
-    troubled = {*affected.stopped, *affected.at_risk}
+def _failed_disks(cluster: Cluster, affected: AffectedShards, lasting: Sequence[Problem]) -> tuple[Outline, ...]:
+    """Return the disks that can explain why shards or engines have stopped."""
+    stalled = shards_of(problem for problem in lasting if problem.rule_class.stops_engine)
+    troubled = {*affected.stopped, *affected.at_risk, *stalled}
     causes = (each for each in failed_disks(cluster) if troubled & cluster.shards.affected_by(nodes_of([each])))
     return tuple(map(_outline, causes))
 

@@ -29,7 +29,7 @@ from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.partitions import Link, Sides
-from vizd.diagnosis.verdicts.phrases import MAX_LISTED, duration_text, inflected, shard_count
+from vizd.diagnosis.verdicts.phrases import MAX_LISTED, duration_text, inflected, shard_count, upper_bound_text
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNOPENED_REASONS, UNREACHABLE
 from vizd.eventlog.marks import CLOSED, SILENT
 
@@ -450,11 +450,9 @@ def _past_absences(
     # "Did not answer" and "sent no data" are incomplete without their duration.
     is_single = len(absences) == 1 and not _has_several_clauses(title.clause)
     needs_duration = is_single and past_kind(longest) in (UNREACHABLE, SILENT) and lasted_ms >= _MIN_DURATION_MS
-    limit = "at most " if any(problem.is_end_unknown for problem in cause.problems) else ""
-    # If the daemon has not seen the stream end, the absence dates from a report, which follows the failure.
-    is_dated_by_report = next(iter(longest.milestone_by_kind), None) == SUSPECTED
-    said_ms = lasted_ms + SUSPECTED_MS if limit and is_dated_by_report else lasted_ms
-    suffix = f" for {limit}{duration_text(said_ms)}" if needs_duration else ""
+    # Nothing is known about the length of an absence if neither its start nor its end is.
+    needs_duration &= not (longest.is_start_unknown and any(each.is_end_unknown for each in cause.problems))
+    suffix = f" for {_absence_duration(longest, lasted_ms, cause)}" if needs_duration else ""
     about_shards = impact or [_new_leaders_clause(cluster, absences, title, is_past=True)]
     return Text(
         title=title.clause,
@@ -466,6 +464,16 @@ def _past_absences(
         suffix=suffix,
         is_notable=bool(removals or impact),
     )
+
+
+def _absence_duration(absence: Absence, lasted_ms: int, cause: Cause) -> str:
+    """Return for how long a node was away, as a bound if a pause of the daemon hides the start or the end."""
+    if not any(problem.is_end_unknown for problem in cause.problems):
+        return f"at least {duration_text(lasted_ms)}" if absence.is_start_unknown else duration_text(lasted_ms)
+    # If the daemon has not seen the stream end, the absence dates from a report, which follows the failure.
+    is_dated_by_report = next(iter(absence.milestone_by_kind), None) == SUSPECTED
+    longest_ms = lasted_ms + SUSPECTED_MS if is_dated_by_report else lasted_ms
+    return f"at most {upper_bound_text(longest_ms)}"
 
 
 def _removal_clauses(cluster: Cluster, absences: Sequence[Absence]) -> Iterator[str]:

@@ -83,6 +83,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     :ivar needs_steps: false once ``Record.series`` has its steps.
     :ivar count: the number of similar absences of the node that it stands for. It has their elections and links, too.
     :ivar label: that of the process that went away; empty if its name is not known.
+    :ivar is_start_unknown: it may have begun before ``since_ms``, while the daemon did not run.
     """
 
     number: int
@@ -99,6 +100,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     needs_steps: bool = True
     count: int = 1
     label: str = ""
+    is_start_unknown: bool = False
 
     def has_been(self, kind: str) -> bool:
         """Return whether it has had this kind at any time."""

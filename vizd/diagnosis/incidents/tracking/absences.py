@@ -209,6 +209,7 @@ class Absences:
         members = self._cluster.members
         label = members.labels[node] if self._cluster.node_name(node) else ""
         absence = Absence(self.count, node, members.incarnation(node), since_ms, kind, label=label)
+        absence.is_start_unknown = self._downtime.hides_start(node, since_ms)
         self.newest[node] = absence
         return absence
 

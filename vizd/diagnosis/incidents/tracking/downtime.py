@@ -149,6 +149,10 @@ class Downtime:
         """Return when a node went away in the downtime; ``None`` if it has not, or has sent data since."""
         return self.backlog.missed_ms.get(node) if self._is_unheard(node) else None
 
+    def hides_start(self, node: int, since_ms: int) -> bool:
+        """Return whether an absence is dated after the downtime only because no event shows its start."""
+        return self.backlog.is_catching_up(since_ms) and self._is_unheard(node)
+
     def _lost_ms(self, node: int) -> int | None:
         """Return when a node went away just before the downtime, or in it; ``None`` if nothing shows that."""
         member = self._cluster.members.get(node)
@@ -201,14 +205,17 @@ class Downtime:
     def earliest_stop_ms(self, shard: int, noticed_ms: int, record: Record) -> int:
         """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
         backlog = self.backlog
+        written_ms = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000
+        # The shard may have stopped just before the downtime, too late for a finding.
+        has_written_just_before = 0 <= backlog.from_ms - written_ms <= _CATCH_UP_MS
+        unobserved_ms = written_ms if has_written_just_before else backlog.from_ms
         if backlog.covers(noticed_ms):
-            possible_ms = noticed_ms - SUSPECTED_MS
+            possible_ms = max(noticed_ms - SUSPECTED_MS, unobserved_ms)
         elif backlog.is_catching_up(noticed_ms) and self._may_have_stopped(shard, record):
-            possible_ms = backlog.from_ms
+            possible_ms = unobserved_ms
         else:
             return noticed_ms
-        written_ms = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000
-        stop_ms = max(possible_ms, backlog.from_ms, backlog.last_write_ms.get(shard, 0), written_ms)
+        stop_ms = max(possible_ms, backlog.last_write_ms.get(shard, 0), written_ms)
         # A few writes can still end in a stall.
         return min(noticed_ms, stop_ms, self._stalled_ms(shard))
 

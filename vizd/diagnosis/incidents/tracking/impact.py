@@ -11,11 +11,11 @@ from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
-from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, shards_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import NEVER_MS
-from vizd.diagnosis.verdicts.phrases import duration_text, shard_count
+from vizd.diagnosis.verdicts.phrases import duration_text, shard_count, upper_bound_text
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
 
@@ -23,6 +23,8 @@ __all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of
 
 _EXACT_MS = 1_000
 """If a single shard has stopped for certain in all of its outage but this time, the duration needs no "up to"."""
+_WITHOUT_OUTAGE = ("majority", "quiet", "unreported", "not-open", "left")
+"""The values of ``writes_reason`` with which a shard takes writes, or is not expected to."""
 _CAUSE_MS = 30_000
 """An outage is noticed within this time of the failure that has caused it."""
 
@@ -56,8 +58,14 @@ def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     _update_spans(record, [problem for problem, _ in current], now_ms)
     if current:
         _count_whole_outage(record, current, cluster.shards.evidence, downtime)
-    else:
-        record.time_in_outage = record.time_in_outage.follow((), now_ms)
+    elif record.time_in_outage.running_since_ms is not None and not _lacks_recovery(record, statuses):
+        record.time_in_outage = record.time_in_outage.until(now_ms)
+
+
+def _lacks_recovery(record: Record, statuses: Statuses) -> bool:
+    """Return whether a shard of an incident may still take no writes. Its problem can end for lack of evidence."""
+    shards = record.stopped_shards | record.risk_shards | shards_of(record.lasting)
+    return any(statuses.shards[shard].writes_reason not in _WITHOUT_OUTAGE for shard in shards & statuses.shards.keys())
 
 
 def _count_whole_outage(
@@ -155,6 +163,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
     only_at_risk = record.risk_shards - record.stopped_shards
     # A stop can be dated back over the time in which the same shards were at risk. That time counts once.
     time_at_risk = record.time_at_risk if only_at_risk else record.time_at_risk.without(record.time_stopped)
+    is_counting = record.time_in_outage.running_since_ms is not None
     return Impact(
         shards=len(record.stopped_shards),
         no_writes_ms=record.no_writes_ms,
@@ -173,6 +182,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
         stops=max(len(record.outages), record.most_stops),
         is_upper_limit=any(problem.traits.is_outage and problem.is_end_unknown for problem in record.problems),
+        is_recovery_unknown=is_counting and record.stopped_ms is None and record.at_risk_ms is None,
     )
 
 
@@ -181,17 +191,8 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
 
     :param format_duration: receives milliseconds.
     """
-    # An incident that an older daemon has stored has only the two other times. They overlap if further shards count.
-    parts_ms = (impact.no_writes_ms, impact.unknown_ms)
-    outage_ms = max(impact.outage_ms, max(parts_ms) if impact.unknown_shards else sum(parts_ms))
-    counted_ms = impact.no_writes_ms if impact.shards else impact.unknown_ms
-    # The shards can have stopped for different times.
-    is_exact = impact.shards + impact.unknown_shards == 1 and outage_ms - counted_ms < _EXACT_MS
-    limit = "" if is_exact else "up to "
-    if impact.is_upper_limit:
-        limit = "at most "
     in_all = " in all" if impact.stops > 1 else ""
-    duration = f"for {limit}{format_duration(outage_ms)}{in_all}"
+    duration = f"for {_outage_duration(impact, format_duration)}{in_all}"
 
     if impact.shards and impact.unknown_shards:
         further = "writes to {:,} more may have failed" if impact.may_have_failed_writes else "{:,} more probably none"
@@ -206,6 +207,22 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
 
     if impact.stops > 1:
         yield f"this happened at least {impact.stops:,} times"
+
+
+def _outage_duration(impact: Impact, format_duration: Callable[[int], str]) -> str:
+    """Return how long an outage has lasted, such as "7 s", "up to 8 s" or "at least 7 s"."""
+    # These two times overlap if further shards count. An incident that an older daemon has stored has no others.
+    parts_ms = (impact.no_writes_ms, impact.unknown_ms)
+    seen_ms = max(parts_ms) if impact.unknown_shards else sum(parts_ms)
+    if impact.is_recovery_unknown:
+        return f"at least {format_duration(seen_ms)}"
+    outage_ms = max(impact.outage_ms, seen_ms)
+    if impact.is_upper_limit:
+        return f"at most {upper_bound_text(outage_ms, format_duration)}"
+    counted_ms = impact.no_writes_ms if impact.shards else impact.unknown_ms
+    # The shards can have stopped for different times.
+    is_exact = impact.shards + impact.unknown_shards == 1 and outage_ms - counted_ms < _EXACT_MS
+    return format_duration(outage_ms) if is_exact else f"up to {upper_bound_text(outage_ms, format_duration)}"
 
 
 def impact_sentences(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> list[str]:

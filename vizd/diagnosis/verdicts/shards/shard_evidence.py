@@ -76,6 +76,8 @@ class Shard(msgspec.Struct, array_like=True):
         """Since when a shard in trouble has taken no writes, or probably none."""
         trouble_ms = self.trouble_ms or 0
         progress = self.progress
+        if self.is_stalled_in_trouble:
+            return trouble_ms
         # After an election, the verdict can be "yes" for a moment although no write follows.
         if self.reports_commits and progress.is_used and 0 < trouble_ms - progress.first_trouble_ms <= _SAME_STOP_MS:
             return progress.first_trouble_ms

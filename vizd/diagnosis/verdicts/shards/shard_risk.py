@@ -6,7 +6,7 @@ looks the same, but must wake nobody. This module tells which of the two is more
 """
 
 from vizd.diagnosis.verdicts.event import LogTime
-from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
 from vizd.diagnosis.verdicts.shards.new_writes import NewWritesJudge
 from vizd.diagnosis.verdicts.shards.quorum import Quorum
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
@@ -67,6 +67,8 @@ class RiskJudge:
             if shard.trouble_ms is not None and any(map(self._members.may_reconnect, quorum.voters)):
                 shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
                 return True
+            if reason == "leader-unseen" and self._lacks_successor(shard, quorum):
+                return True
             return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
         # An election is no risk by itself, and does not end one.
         if reason == "electing":
@@ -87,6 +89,27 @@ class RiskJudge:
         members = self._members
         late = {node for node in quorum.voters if members.is_talking(node) and members[node].lag_ms >= _LATE_MS}
         return bool(late) and bool(writing_replicas(shard, self._time) - late)
+
+    def _lacks_successor(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether the writes of a shard ended when its possible leaders went away, and no election follows.
+
+        The other replicas then do not reach each other, which only Swim would report. If it is too early to tell, ask
+        for a new verdict.
+        """
+        progress = shard.progress
+        are_down = bool(quorum.may_lead) and self._members.absent.probably_down.issuperset(quorum.may_lead)
+        if not (are_down and shard.reports_commits and progress.is_used):
+            return False
+        away_ms = self._members.last_away_ms(quorum.may_lead)
+        followers = {node: each for node, each in shard.group.replicas.items() if self._members.is_talking(node)}
+        applied_ms = max((each.applied_ms for each in followers.values() if each.counts_writes), default=0)
+        if abs(applied_ms - away_ms) > APPLYING_MS:
+            return False
+        observed_ms = min(self._members[node].observed_ms(self._time, applied_ms) for node in followers)
+        if observed_ms < progress.longest_pause_ms:
+            shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
+            return False
+        return True
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether the replicas that have probably failed leave a shard without a majority.

@@ -191,7 +191,7 @@ class WritesJudge:
             return stalled
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
-        if self._is_seen_committing(shard, quorum, leader) and not self._needs_stalled_engine(shard, quorum):
+        if self._is_seen_committing(shard, quorum, leader) and not self._needs_stalled_engine(shard, quorum, leader):
             shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
             return _MAJORITY
 
@@ -206,11 +206,13 @@ class WritesJudge:
             return self._verdict("majority-unseen", template, quorum.unseen)
         return self._verdict("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
 
-    def _needs_stalled_engine(self, shard: Shard, quorum: Quorum) -> bool:
+    def _needs_stalled_engine(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
         """Return whether a shard has no majority without its engines that stall. A few writes still end in a stall."""
         if not shard.stalled:
             return False
-        return not quorum.is_majority({node for node in quorum.voters if self._may_work(node)} - shard.stalled)
+        cut_off = {node for node in quorum.voters if self._members.has_report_between(node, leader)}
+        idle = cut_off - writing_replicas(shard, self._time)
+        return not quorum.is_majority(set(filter(self._may_work, quorum.voters)) - idle - shard.stalled)
 
     def _may_work(self, node: int) -> bool:
         members = self._members

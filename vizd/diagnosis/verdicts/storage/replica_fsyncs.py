@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
+from vizd.diagnosis.verdicts.nodes.node_evidence import CATCHING_UP_MS
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.shards.shard_writes import writing_replicas
@@ -54,6 +55,8 @@ class ReplicaFsyncs:
         may_store_vote = self._time.now_ms - shard.leadership.voted_ms <= _ELECTION_FSYNCS_MS
         if not (replica.counts_writes or may_store_vote) and node in self._members.evidence:
             self._members.note_work(node, self._time.now_ms)
+        if self._members.deaths.is_awaiting_work(node):
+            self._note_teamwork(shard, node)
         was_disk_doubted = self._disks.count_fsync(node)
         if was_disk_doubted:
             self._store.to_judge |= self._store.index.of_node(node)
@@ -83,6 +86,17 @@ class ReplicaFsyncs:
         # The followers that send no data may have stored it too.
         lacking = [node for node, replica in replicas.items() if replica.fsync_s < recent_s]
         return not lacking or 2 * sum(not self._members.is_still_reached(node) for node in lacking) < len(replicas)
+
+    def _note_teamwork(self, shard: Shard, node: int) -> None:
+        """Record that a new process works, if it stores writes together with its leader long after its start.
+
+        A start has fsyncs too, even one that fails. And those of a twin may belong to another cluster.
+        """
+        open_ms = self._time.now_ms - shard.group.replicas[node].first_s * 1_000
+        if open_ms < CATCHING_UP_MS or self._members.deaths.is_intruder(node):
+            return
+        if {node, shard.leadership.winner} <= writing_replicas(shard, self._time):
+            self._members.deaths.note_teamwork(node)
 
     def _note_contacts(self, shard: Shard, leader: int) -> None:
         """Record that the replicas which store writes together with their leader have contact with the cluster."""

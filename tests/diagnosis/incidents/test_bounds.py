@@ -1,0 +1,70 @@
+"""A duration that a message calls a bound is one, by the truth of each story."""
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.scripted_cluster import ScriptedCluster
+from tests.support.stories.judge import judge
+from tests.support.stories.play import play
+from tests.support.stories.story import DaemonFault, Fault, Kind, Span, Story
+from tests.support.stories.timeline import timeline
+from vizd.util.time_units import exact_duration_text, two_units_text, upper_bound_text
+
+
+class BoundTests(SynchronousTestCase):
+    def last_text(self, story: Story) -> str:
+        """Play a story that has to keep all promises, and return its last message."""
+        outcome = play(story)
+        self.assertEqual(judge(story, outcome), [], timeline(story, outcome))
+        return f"{outcome.chat[-1].title} {outcome.chat[-1].text}"
+
+    def test_an_upper_bound_is_rounded_up_to_the_unit_that_is_shown(self) -> None:
+        durations_ms = 0, 3_001, 4_000, 59_001, 600_001, 7_200_001, 86_400_001
+        expected = ["0 s", "4 s", "4 s", "1 min", "11 min", "2 h 1 min", "1 d 1 h"]
+        self.assertEqual(list(map(upper_bound_text, durations_ms)), expected)
+        self.assertEqual(upper_bound_text(3_001, exact_duration_text), "3.1 s")
+        self.assertEqual(upper_bound_text(600_001, two_units_text), "10 min 1 s")
+
+    def test_an_outage_that_begins_just_before_a_pause_of_the_daemon_counts_from_its_last_write(self) -> None:
+        disks = Fault(Kind.FULL_DISK, 15, {2: 35, 3: 35})
+        self.assertIn("for up to", self.last_text(Story(1, 3, (disks,), downtimes=(Span(17, 22.5),))))
+
+    def test_a_few_writes_of_a_stalled_replica_end_no_outage_while_the_third_one_is_cut_off(self) -> None:
+        faults = Fault(Kind.PARTITION, 10, {3: 55}), Fault(Kind.STALL, 15, {2: 50}, amount=1)
+        self.assertIn("may have failed", self.last_text(Story(1, 3, faults)))
+
+    def test_the_backlog_after_a_short_stall_is_no_second_outage(self) -> None:
+        self.assertNotIn("times", self.last_text(Story(1, 3, (Fault(Kind.STALL, 15.5, {2: 26}),))))
+
+    def test_an_absence_whose_start_a_pause_of_the_daemon_hides_has_a_lower_bound(self) -> None:
+        crash = Fault(Kind.REPLACEMENT, 15, {3: 60})
+        story = Story(1, 3, (crash,), downtimes=(Span(10, 35),), has_swim=False, daemon_fault=DaemonFault.FREEZE)
+        self.assertIn("sent no data for at least", self.last_text(story))
+
+
+class UnknownRecoveryTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        """Two nodes without Swim have ended and restarted, and have not opened their shards."""
+        self.cluster = ScriptedCluster(leaders=[2])
+        self.cluster.open_shards(1, 2, 3)
+        self.stopped_ms = self.cluster.now_ms
+        self.cluster.close(2, 3)
+        self.cluster.wait(15)
+        self.cluster.start(2, 3)
+        self.cluster.wait(20)
+
+    def test_an_outage_without_a_known_end_has_no_upper_bound(self) -> None:
+        self.cluster.wait(60)
+        incident = self.cluster.one()
+        self.assertFalse(incident.open)
+        self.assertIn("took no writes for at least", incident.rest)
+        self.assertTrue(incident.impact.is_recovery_unknown)
+        self.assertEqual(incident.as_of(self.cluster.now_ms + 60_000).impact, incident.impact)
+
+    def test_it_counts_until_the_shards_take_writes(self) -> None:
+        stopped_for_ms = self.cluster.now_ms - self.stopped_ms
+        self.cluster.open_shards(2, 3)
+        self.cluster.replace_leader(2, 1)
+        self.cluster.apply(3, 1, 2, 3)
+        incident = self.cluster.one()
+        self.assertIn("took no writes for up to", incident.rest)
+        self.assertGreaterEqual(incident.impact.outage_ms, stopped_for_ms - 100)
