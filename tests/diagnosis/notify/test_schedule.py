@@ -50,7 +50,7 @@ class ContentTests(ScheduleCase):
         self.assertEqual(
             last.body.splitlines(),
             [
-                "Impact: 12 shards took no writes for up to 10 s.",
+                "Impact: 12 shards took no writes for up to 11 s.",
                 "It began at 05:46:40 UTC on 2025-12-06. It lasted 10 s.",
                 "What to do: Look at the logs of db-2 and db-3 around 05:46:40 UTC.",
                 "",

@@ -77,10 +77,6 @@ class Circumstances(NamedTuple):
         """Return whether another incident has reported a fault. A loss needs its own alert, which stays open."""
         return not fault.is_loss and any(other.has(fault) for other in self.others)
 
-    def has_alert_elsewhere(self, fault: Fault) -> bool:
-        """The same, and that incident still has the fault. Otherwise its alert can close while the fault lasts."""
-        return not fault.is_loss and any(other.has(fault) and fault not in dict(other.ends_ms) for other in self.others)
-
     def has_paged_stop(self, shard: int, from_ms: int) -> bool:
         """Return whether a page about any incident has covered the stop of a shard that began at this time."""
         return any(other.page_ms >= from_ms and shard in other.outage.shards for other in self.others)
@@ -166,8 +162,12 @@ class Known(msgspec.Struct):
 
         added = self._find_unknown(incident, PresentFaults.of(incident), circumstances)
         # This incident may join the other one before its page goes out, and must not bring news then.
-        reported = {each for each in added if each.kind != MINOR and not circumstances.has_alert_elsewhere(each)}
+        nameable = {each for each in added if each.kind != MINOR}
+        reported = {each for each in nameable if not circumstances.is_known_elsewhere(each)}
         reported |= set(news) - {SEVERITY}
+        # A page that goes out anyway also names what is over in the other incident, whose alert is about to close.
+        if reported:
+            reported |= nameable & {fault for other in circumstances.others for fault, _ in other.ends_ms}
         # These nodes are in the title, even if they run at this instant.
         named = {Fault(AWAY, node) for node in incident.headline.looping_nodes}
         if is_first and (worst := incident.headline.worst) is not None:
