@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from vizd.diagnosis.deliveries.failures import DueReport, Failure
 from vizd.diagnosis.deliveries.fold import Deliveries
 from vizd.diagnosis.notify.inputs import Settings, Situation
-from vizd.diagnosis.notify.message import Hold, Message, News, compose, subject_of
+from vizd.diagnosis.notify.message import Hold, Message, compose
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.recorder import Offer, Recorder, Result
 from vizd.diagnosis.notify.schedules import Subscriber
@@ -28,7 +28,7 @@ class FailureReporter:
     """Decides what to send. The dispatcher of the log's incidents asks it while this daemon is the sender."""
 
     def __init__(self, settings: Settings, deliveries: Deliveries, offer: Offer, wall_ms: Callable[[], int]) -> None:
-        self._settings = settings
+        self._settings = settings.without_incidents
         self._deliveries = deliveries
         self._offer = offer
         self._wall_ms = wall_ms
@@ -80,22 +80,18 @@ class FailureReporter:
         words = "-".join(re.findall(r"[A-Za-z0-9]+", reported.name))
         notice = Notice(f"receiver.{words}.{reported.since_ms}", severity="warning", from_ms=reported.since_ms)
         if due.failure is not None and not reported.is_over:
-            news = News.NEW
             notice.level = level_of("warning")
             notice.title = f"Notifications to {reported.name} fail."
             notice.lines = _warning_lines(due.failure)
             notice.advice = ["What to do: Check the service, and its line in --notify-file."]
         else:
-            news = News.END
             notice.level = ENDED
             notice.to_ms = now_ms
             notice.title, line = _end_text(reported.name, due.failure)
             notice.lines = [line]
-        cluster_name = self._settings.cluster_name
-        message = compose([notice], still_open=0, cluster_name=cluster_name, public_url=None, names_ids=False)
-        subjects = (subject_of(notice, news, cluster_name, names_ids=False),)
+        message = compose([notice], self._settings)
         # The end says nothing about the cluster, so it is never a ``success``.
-        return message._replace(kind="info" if reported.is_over else "warning", subjects=subjects)
+        return message._replace(kind="info" if reported.is_over else "warning")
 
 
 def _warning_lines(failure: Failure) -> list[str]:

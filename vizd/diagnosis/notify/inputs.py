@@ -1,7 +1,7 @@
 """What notifications depend on beside the incidents: the options of the daemon, and the situation at each tick."""
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.incidents.response.faults import Fault
@@ -33,6 +33,11 @@ class Settings:
     names_ids: bool = True
     basis: Basis | None = None
     is_severity_fixed: bool = False
+
+    @property
+    def without_incidents(self) -> Settings:
+        """Those for messages about the daemon. They have no link and no id, because the log has no such incident."""
+        return replace(self, public_url=None, names_ids=False, basis=None)
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ from enum import IntEnum
 from typing import Any, Literal, NamedTuple
 
 from vizd.diagnosis.notify.audience import EVERYONE, Audience
+from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.routing import link_of, routing_of
 from vizd.diagnosis.notify.stake import ENDED, level_of, severity_of
@@ -96,24 +97,23 @@ class Hold(NamedTuple):
     reason: str
 
 
-def subject_of(notice: Notice, news: News, cluster_name: str | None, *, names_ids: bool) -> Subject:
-    """Return what a message says about an incident. The arguments are as for ``compose``."""
+def subject_of(notice: Notice, news: News, settings: Settings) -> Subject:
+    """Return what a message says about an incident."""
     if news.is_bad:
         kind = PAGE
     elif news is News.END and notice.is_lost:
         kind = "unknown"
     else:
         kind = news.name.lower()
-    return Subject(notice.incident_id if names_ids else None, _title(notice, news, cluster_name), kind)
+    incident_id = notice.incident_id if settings.names_ids else None
+    return Subject(incident_id, _title(notice, news, settings.cluster_name), kind)
 
 
 def compose(
     due: Sequence[Notice],
+    settings: Settings,
     *,
-    still_open: int,
-    cluster_name: str | None,
-    public_url: str | None,
-    names_ids: bool = True,
+    still_open: int = 0,
     news: Mapping[str, News] | None = None,
     caveat: str = "",
     is_loss_disproved: bool = False,
@@ -122,26 +122,24 @@ def compose(
     """Return one message that describes the first of some incidents, and lists the others.
 
     :param still_open: the number of open incidents that are not due.
-    :param names_ids: the text names the id of each incident.
     :param news: by the id of a notice. By default, an incident is new or has ended.
     :param caveat: the first line, if the knowledge of the daemon is old.
     :param is_loss_disproved: the receiver was told that the first incident may have lost data, and it has not.
     :param leaves_loss_open: an alert about lost data stays open after the end of its incident.
     """
-    if not news:
-        news = {notice.id: _default_news(notice) for notice in due}
+    news = news or {notice.id: News.END if notice.level == ENDED else News.NEW for notice in due}
     first, *others = due
     first_news = news[first.id]
 
-    title = _title(first, first_news, cluster_name)
+    subjects = tuple(subject_of(notice, news[notice.id], settings) for notice in due)
+    title, incident_id = subjects[0].title, subjects[0].incident
     about_alert = _LOSS_ALERT_STAYS if leaves_loss_open and first.has_ended_with_loss else ""
     change = _change(first, first_news, is_loss_disproved)
     text_lines = " ".join(first.lines)
     further = [f"Also: {sentence}" for sentence in first.further_faults if sentence not in text_lines]
     lines = [line for line in (caveat, change, about_alert, *first.lines, *further, *first.advice) if line]
-    lines += _lines_about_others(others, news, still_open, names_ids=names_ids, leaves_loss_open=leaves_loss_open)
-    incident_id = first.incident_id if names_ids else None
-    link = link_of(first, public_url)
+    lines += _lines_about_others(others, news, still_open, settings, leaves_loss_open=leaves_loss_open)
+    link = link_of(first, settings.public_url)
     footer = _footer(incident_id, link)
     # Only the text is shortened, so that the id and the link work.
     text = _shortened(_plain("\n".join(lines)), MAX_MESSAGE_CHARACTERS - len(title) - len(footer))
@@ -157,13 +155,13 @@ def compose(
         title=title,
         text=text,
         kind=kind,
-        alert=first.alert_key(cluster_name),
+        alert=first.alert_key(settings.cluster_name),
         closes_alert=first.level == ENDED and not first.is_lost,
         is_update=first_news in (News.BETTER, News.END, News.ACKNOWLEDGED),
-        routing=routing_of(due, cluster_name, public_url),
+        routing=routing_of(due, settings.cluster_name, settings.public_url),
         incident_id=incident_id,
         link=link,
-        subjects=tuple(subject_of(notice, news[notice.id], cluster_name, names_ids=names_ids) for notice in due),
+        subjects=subjects,
     )
 
 
@@ -211,10 +209,6 @@ def _footer(incident_id: str | None, link: str | None) -> str:
     return id_paragraph + link_paragraph
 
 
-def _default_news(notice: Notice) -> News:
-    return News.END if notice.level == ENDED else News.NEW
-
-
 def _title(notice: Notice, news: News, cluster_name: str | None) -> str:
     title = _headline(notice, news)
     if cluster_name:
@@ -252,7 +246,7 @@ def _change(notice: Notice, news: News, is_loss_disproved: bool) -> str:
 
 
 def _lines_about_others(
-    others: Sequence[Notice], news: Mapping[str, News], still_open: int, *, names_ids: bool, leaves_loss_open: bool
+    others: Sequence[Notice], news: Mapping[str, News], still_open: int, settings: Settings, *, leaves_loss_open: bool
 ) -> list[str]:
     """Return a paragraph that lists the further incidents that are due, and one that counts those that are not."""
     lines = []
@@ -260,7 +254,7 @@ def _lines_about_others(
         lines += ["", f"{len(others):,} more:"]
         for notice in others[:_MAX_LISTED]:
             headline = _shortened(_headline(notice, news[notice.id]), _MAX_LISTED_CHARACTERS)
-            lines.append(f"{headline} ({notice.incident_id})" if names_ids else headline)
+            lines.append(f"{headline} ({notice.incident_id})" if settings.names_ids else headline)
             lines += notice.further_faults
         if len(others) > _MAX_LISTED:
             lines.append("...")

@@ -216,11 +216,14 @@ class Notice(msgspec.Struct):
 
     def end_as_lost(self, now_s: float) -> None:
         """End it, because the log does not have the incident any more."""
+        self.is_lost = True
+        self._end_without_recovery(now_s, "The daemon has lost this incident.")
+
+    def _end_without_recovery(self, now_s: float, reason: str) -> None:
         self.level = ENDED
         self.ended_s = now_s
         self.is_ending = True
-        self.is_lost = True
-        self.lines = ["The daemon has lost this incident. The problem may still last."]
+        self.lines = [f"{reason} The problem may still last."]
         self.advice = []
 
     def is_outdated(self, basis: Basis | None) -> bool:
@@ -236,14 +239,8 @@ class Notice(msgspec.Struct):
 
     def withdraw(self, now_s: float) -> None:
         """End it, because the present rules do not find the incident."""
-        self.level = ENDED
-        self.ended_s = now_s
-        self.is_ending = True
         self.has_timed_out = True
-        self.lines = [
-            "With its new settings or version, the daemon no longer reports this. The problem may still last."
-        ]
-        self.advice = []
+        self._end_without_recovery(now_s, "With its new settings or version, the daemon no longer reports this.")
 
     def release_id(self) -> None:
         """Take another id after the end, so that a new notice can have this one."""

@@ -172,8 +172,7 @@ class Outbox:
             notice = self._notices.get(incident.id)
             if notice is not None and (silences := self._name_silences(notice, incident, situation)):
                 waiting.append((notice, News.NEW, silences))
-        cluster_name, names_ids = self._settings.cluster_name, self._settings.names_ids
-        return [Hold(subject_of(notice, news, cluster_name, names_ids=names_ids), why) for notice, news, why in waiting]
+        return [Hold(subject_of(notice, news, self._settings), why) for notice, news, why in waiting]
 
     def _name_silences(self, notice: Notice, incident: Incident, situation: Situation) -> str:
         """Return the silences that hold back a page about an open incident; nothing if none does."""
@@ -313,10 +312,8 @@ class Outbox:
         first = notices[0]
         message = compose(
             notices,
+            self._settings,
             still_open=len(other_open_ids) + situation.count_open_elsewhere(self._settings.severity),
-            cluster_name=self._settings.cluster_name,
-            public_url=self._settings.public_url,
-            names_ids=self._settings.names_ids,
             news=news,
             caveat=situation.caveat,
             is_loss_disproved=bool(self._knowledge(first).confirmed.losses) and not first.stake.losses,

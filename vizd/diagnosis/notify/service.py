@@ -75,41 +75,31 @@ class Notifier(Service):
         stale_source = StalenessSource(folds, staleness, alarm, wall_ms=wall_ms)
         self.counts = transport.counts
         self._clocks = Clocks(reactor, monotonic, wall_ms)
-        log_dispatcher = Dispatcher(
+        create_dispatcher = partial(Dispatcher[Receiver], transport=transport, clocks=self._clocks, offer=offer)
+        log_dispatcher = create_dispatcher(
             settings=settings,
             source=LogSource(folds, staleness, alarm),
             store=store,
             receivers=self._current_receivers,
-            transport=transport,
-            clocks=self._clocks,
             on_start=lambda _: _report_start(self._receivers),
-            offer=offer,
             reporter=FailureReporter(settings, folds.deliveries, offer, wall_ms),
         )
-        # The other messages have no link and no id, because the log has no such incident.
-        local_settings = replace(settings, public_url=None, names_ids=False, basis=None)
-        stale_dispatcher = Dispatcher(
-            settings=local_settings,
+        stale_dispatcher = create_dispatcher(
+            settings=settings.without_incidents,
             source=stale_source,
             store=stale_store,
             receivers=self._current_receivers,
-            transport=transport,
-            clocks=self._clocks,
             on_start=partial(resume_alarm, alarm),
-            offer=offer,
         )
         certificate_alarm = CertificateAlarm(socket.gethostname())
-        certificate_dispatcher = Dispatcher(
+        certificate_dispatcher = create_dispatcher(
             # The warning is always sent, because the critical message comes too late to prevent anything.
-            settings=replace(local_settings, severity="warning", is_severity_fixed=True),
+            settings=replace(settings.without_incidents, severity="warning", is_severity_fixed=True),
             source=CertificateSource(folds, staleness, certificate_alarm, expiries=expiries, wall_ms=wall_ms),
             store=certificate_store,
             # These receivers use one alert for all incidents. If this warning kept it open, an outage would not page.
             receivers=lambda: [receiver for receiver in self._current_receivers() if not receiver.fixed_alert],
-            transport=transport,
-            clocks=self._clocks,
             on_start=partial(resume_alarm, certificate_alarm),
-            offer=offer,
         )
         self._outage_dispatchers = (log_dispatcher, stale_dispatcher)
         self._dispatchers = (*self._outage_dispatchers, certificate_dispatcher)

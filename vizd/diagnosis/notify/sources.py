@@ -5,6 +5,7 @@ says that all is well while one is open. A certificate does not count: its warni
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from typing import Protocol
 
 from vizd.diagnosis.deliveries.fold import Deliveries
@@ -39,32 +40,32 @@ class ReportedFolds(Protocol):
     def deliveries(self) -> Deliveries: ...
 
 
+@dataclass(frozen=True)
 class LogSource:
     """The incidents of the log."""
 
-    def __init__(self, folds: ReportedFolds, staleness: Callable[[], Staleness | None], alarm: StaleAlarm) -> None:
-        self._folds = folds
-        self._staleness = staleness
-        self._alarm = alarm
+    folds: ReportedFolds
+    staleness: Callable[[], Staleness | None]
+    alarm: StaleAlarm
 
     def incidents(self) -> Iterable[Incident]:
-        return self._folds.incidents.changed_since(0)
+        return self.folds.incidents.changed_since(0)
 
     def poll(self) -> None:
         """Return nothing, because the fold passes each new version to the dispatcher."""
 
     def situation(self) -> Situation:
-        staleness = self._staleness()
-        silences = _current_silences(self._folds, staleness)
+        staleness = self.staleness()
+        silences = _current_silences(self.folds, staleness)
         caveat = ""
         if staleness is not None:
             caveat = f"{staleness.sentence} What follows may be out of date."
-        cluster = self._folds.cluster
+        cluster = self.folds.cluster
         return Situation(
             count_unrecovered=cluster.statuses.count_unrecovered,
             find_troubled=cluster.shards.find_troubled,
             count_threatened=cluster.shards.count_threatened,
-            describe_faults=self._folds.incidents.describe_faults,
+            describe_faults=self.folds.incidents.describe_faults,
             failing_nodes=frozenset(cluster.client_writes.failing),
             log_ms=cluster.time.now_ms,
             log_seq=cluster.time.position.seq,
@@ -75,39 +76,32 @@ class LogSource:
             caveat=caveat,
             # The next outage can begin some seconds before its incident does.
             is_in_doubt=bool(cluster.statuses.stopped_count or cluster.statuses.shards_at_risk),
-            open_elsewhere=[incident.severity for incident in self._alarm.incidents],
+            open_elsewhere=[incident.severity for incident in self.alarm.incidents],
         )
 
 
+@dataclass(frozen=True)
 class StalenessSource:
     """The incident of the ``StaleAlarm``."""
 
-    def __init__(
-        self,
-        folds: ReportedFolds,
-        staleness: Callable[[], Staleness | None],
-        alarm: StaleAlarm,
-        *,
-        wall_ms: Callable[[], int],
-    ) -> None:
-        self._folds = folds
-        self._staleness = staleness
-        self._alarm = alarm
-        self._wall_ms = wall_ms
+    folds: ReportedFolds
+    staleness: Callable[[], Staleness | None]
+    alarm: StaleAlarm
+    wall_ms: Callable[[], int]
 
     def incidents(self) -> Iterable[Incident]:
-        return self._alarm.incidents
+        return self.alarm.incidents
 
     def poll(self) -> Incident | None:
-        return self._alarm.check(self._staleness(), self._wall_ms())
+        return self.alarm.check(self.staleness(), self.wall_ms())
 
     def situation(self) -> Situation:
-        incidents = self._folds.incidents
+        incidents = self.folds.incidents
         summary = incidents.newest_summary()
         # The daemon can store events again while the cluster is still down, or its nodes are not connected.
         shard_count = summary.shards["total"]
         is_all_well = summary.severity is None and shard_count > 0 and summary.shards["with_writes"] == shard_count
-        silences = _current_silences(self._folds, self._staleness())
+        silences = _current_silences(self.folds, self.staleness())
         return Situation(
             silenced=Silenced.by(silences),
             silences=silences,
@@ -116,32 +110,24 @@ class StalenessSource:
         )
 
 
+@dataclass(frozen=True)
 class CertificateSource:
     """The incident of the ``CertificateAlarm``."""
 
-    def __init__(
-        self,
-        folds: ReportedFolds,
-        staleness: Callable[[], Staleness | None],
-        alarm: CertificateAlarm,
-        *,
-        expiries: Callable[[], Sequence[Expiry]],
-        wall_ms: Callable[[], int],
-    ) -> None:
-        self._folds = folds
-        self._staleness = staleness
-        self._alarm = alarm
-        self._expiries = expiries
-        self._wall_ms = wall_ms
+    folds: ReportedFolds
+    staleness: Callable[[], Staleness | None]
+    alarm: CertificateAlarm
+    expiries: Callable[[], Sequence[Expiry]]
+    wall_ms: Callable[[], int]
 
     def incidents(self) -> Iterable[Incident]:
-        return self._alarm.incidents
+        return self.alarm.incidents
 
     def poll(self) -> Incident | None:
-        return self._alarm.check(self._expiries(), self._wall_ms())
+        return self.alarm.check(self.expiries(), self.wall_ms())
 
     def situation(self) -> Situation:
-        silences = _current_silences(self._folds, self._staleness())
+        silences = _current_silences(self.folds, self.staleness())
         # A renewal says nothing about the cluster, so it is never a ``success``.
         return Situation(silenced=Silenced.by(silences), silences=silences, is_in_doubt=True)
 

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 
 import msgspec
 
+from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.message import News, compose
 from vizd.diagnosis.notify.notice import Knowledge, Notice
 from vizd.diagnosis.notify.stake import CRITICAL, ENDED, Stake
@@ -115,7 +116,7 @@ def _opening_title(old: _OldNotice, level: int, cluster_name: str | None) -> str
     title would keep the alerts that were open during the upgrade.
     """
     opening = Notice(old.id, min(level, CRITICAL), old.title)
-    message = compose([opening], still_open=0, cluster_name=cluster_name, public_url=None, news={old.id: News.NEW})
+    message = compose([opening], Settings(cluster_name=cluster_name), news={old.id: News.NEW})
     # The old daemon replaced each ampersand, not only those that start an entity.
     return message.title.replace("&", "-")
 
