@@ -21,7 +21,7 @@ from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.archive.store import IncidentStore
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.folds import Folds
-from vizd.incident_file.window_starts import read_window_starts
+from vizd.incident_file.archived import copy_with_account, read_window_starts
 from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.suspend import suspended_ms
 from vizd.util.time_units import DAY_MS
@@ -91,6 +91,7 @@ def create_archive(
         max_bytes=config.keep_incidents_mb << 20,
         write_file=write,
         read_window_starts=read_window_starts,
+        copy_with_account=copy_with_account,
     )
     saver = IncidentSaver(
         store=store,

@@ -35,6 +35,7 @@ __all__ = [
     "too_large",
     "write_chunk",
     "write_file_header",
+    "write_packed_chunk",
 ]
 
 MAGIC = b"norikvIN"
@@ -188,8 +189,12 @@ def write_chunk(file: Writable, head: Head, items: Sequence[Any]) -> None:
 
     :raises OSError: the file cannot be written.
     """
+    write_packed_chunk(file, head, zstandard.ZstdCompressor(_ZSTD_LEVEL).compress(_encode(items)))
+
+
+def write_packed_chunk(file: Writable, head: Head, body: bytes) -> None:
+    """As ``write_chunk``, for a body that is compressed already."""
     packed_head = _encode(head)
-    body = zstandard.ZstdCompressor(_ZSTD_LEVEL).compress(_encode(items))
     file.write(_pack_prefix(packed_head, len(body), zlib.crc32(body)))
     file.write(packed_head)
     file.write(body)

@@ -58,8 +58,8 @@ class ServedFile(Protocol):
         """Close its WebSockets, and stop."""
 
 
-_Key = tuple[str, FileSpan]
-"""The name of an incident and the time span of a part. A part that is saved again with more events gets a new key."""
+_Key = tuple[str, FileSpan, tuple[str, ...]]
+"""The name of an incident, the span of a part, and the results of its notifications. A new version has a new key."""
 
 
 @dataclass(slots=True)
@@ -110,7 +110,8 @@ class OpenedFiles(Service):
 
         :raises Refused: 410: the file can't be read; 503: the daemon is stopping.
         """
-        key = entry.name, entry.parts[part]
+        items = entry.notifications.items if entry.notifications and part == entry.last_part else ()
+        key = entry.name, entry.parts[part], tuple(item["result"] for item in items)
         if key in self._opened:
             return self._use(key)
         async with self._lock:

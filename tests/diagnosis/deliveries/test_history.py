@@ -1,5 +1,6 @@
 """The history of the notifications, as the API, the report, incident files and the archive have it."""
 
+from io import BytesIO
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -14,6 +15,7 @@ from vizd.diagnosis.deliveries import history
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.eventlog.deliveries import Delivery, ListedReceiver, NotifierRecord, Roster, Subject
 from vizd.eventlog.window import WindowDraft
+from vizd.incident_file.chunks import find_chunks
 
 PATH = "/api/notifications"
 
@@ -171,11 +173,40 @@ class ArchiveTests(ArchiveCase):
             self.assertEqual(rows(served), [("pager", "page", "sent"), ("pager", "end", "sent")])
         self.assertIn("A page to pager was sent.", self.report(path))
 
-    def test_an_end_after_the_log_has_removed_the_incident_gets_into_the_entry(self) -> None:
+    def test_an_end_after_the_log_has_removed_the_incident_gets_into_the_entry_and_the_file(self) -> None:
         path = self.paged_outage()
         self.pass_time(120)
         self.assertEqual(self.listed(), [("Node 2 died.", True)])
+        sizes = []
+        for _ in range(2):
+            self.notify(path, "end")
+            self.pass_time(5)
+            sizes.append(len(list(find_chunks(BytesIO(self.served.get(f"{path}/file").body)))))
+        self.assertEqual(sizes[0], sizes[1])
+        self.start(later_ms=HOUR_MS)
+        file = self.file_of(path)
+        self.assertEqual(file.parts.file.damage, [])
+        for served in self.served, file:
+            self.assertEqual(rows(served), [("pager", "page", "sent"), *2 * [("pager", "end", "sent")]])
+
+    def test_the_page_of_an_archived_file_gets_a_late_end(self) -> None:
+        path = self.paged_outage()
+        self.pass_time(120)
+        [part] = self.served.json(path)["parts"]
+        target = f"/{part['page'].partition('?')[0]}api/notifications"
+        self.assertEqual(len(self.served.json(target)["notifications"]), 1)
         self.notify(path, "end")
         self.pass_time(5)
+        self.assertEqual(len(self.served.json(target)["notifications"]), 2)
+
+    def test_a_file_that_is_cut_off_stays_as_it_is_and_the_entry_gets_the_end(self) -> None:
+        path = self.paged_outage()
+        self.pass_time(120)
+        [file] = self.path.glob("*.vizd")
+        content = file.read_bytes()[:-1]
+        file.write_bytes(content)
+        self.notify(path, "end")
+        self.pass_time(5)
+        self.assertRegex(self.archive.disk.last_error, "notifications .* the file is damaged")
         self.start(later_ms=HOUR_MS)
-        self.assertEqual(rows(self.served), [("pager", "page", "sent"), ("pager", "end", "sent")])
+        self.assertEqual((file.read_bytes(), len(rows(self.served))), (content, 2))

@@ -13,14 +13,14 @@ __all__ = ["FileWriter"]
 class FileWriter:
     """Writes the files of a directory, one at a time.
 
-    Call ``write_whole``; or ``append``, then ``commit``, and ``discard`` in any case. All methods block, and raise
+    Call ``write_whole``; or ``write``, then ``commit``, and ``discard`` in any case. All methods block, and raise
     ``OSError`` unless they say otherwise.
 
     :ivar temporary_path: has all that was appended, until the commit.
     """
 
     def __init__(self, directory: Path, min_free_bytes: int) -> None:
-        """:param min_free_bytes: the space of the filesystem that ``append`` leaves free."""
+        """:param min_free_bytes: the space of the filesystem that ``write`` leaves free."""
         self._directory = directory
         self.temporary_path = directory / ".saving"
         self._min_free_bytes = min_free_bytes
@@ -34,7 +34,7 @@ class FileWriter:
         finally:
             self.discard()
 
-    def append(self, data: bytes) -> None:
+    def write(self, data: bytes) -> None:
         """Append to the new file. The first call creates it.
 
         :raises OSError: also if this would leave less than ``min_free_bytes``.

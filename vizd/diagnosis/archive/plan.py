@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from vizd.diagnosis.archive.catalog import BEGIN, END, OUTAGES, Entry, FileSpan
 from vizd.diagnosis.incidents.incident import Incident
 
-__all__ = ["MAX_EVENTS", "LogExtent", "is_due", "is_final", "parts_to_keep", "span_to_repeat", "spans_to_write"]
+__all__ = ["MAX_EVENTS", "LogExtent", "is_due", "is_final", "parts_to_keep", "spans_to_write"]
 
 MAX_EVENTS = 1_000_000
 """The plan treats the log as if it kept about this many events at most, so that a file opens within seconds."""
@@ -131,14 +131,6 @@ def spans_to_write(
         if back_ms is not None and not _has_recovery(lasting_spans, back_ms, min(to_ms, back_ms + log.margin_ms)):
             spans |= _span_of_outage((back_ms, back_ms), parts, log, until_ms=to_ms)
     return spans
-
-
-def span_to_repeat(entry: Entry, log: LogExtent) -> dict[str, FileSpan]:
-    """Return the last file of an entry by its part, if the log can write it again; or else nothing."""
-    part = entry.last_part
-    if part is None or entry.parts[part].from_ms < log.oldest_ms:
-        return {}
-    return {part: entry.parts[part]}
 
 
 def _has_recovery(spans: list[FileSpan], back_ms: int, until_ms: int) -> bool:

@@ -14,15 +14,7 @@ from twisted.logger import Logger
 from vizd.diagnosis.archive.catalog import Entry, FileSpan, entry_name, new_entry
 from vizd.diagnosis.archive.directory import describe_error
 from vizd.diagnosis.archive.disk import Disk
-from vizd.diagnosis.archive.plan import (
-    MAX_EVENTS,
-    LogExtent,
-    is_due,
-    is_final,
-    parts_to_keep,
-    span_to_repeat,
-    spans_to_write,
-)
+from vizd.diagnosis.archive.plan import MAX_EVENTS, LogExtent, is_due, is_final, parts_to_keep, spans_to_write
 from vizd.diagnosis.archive.store import IncidentStore, LostWindows, PartTooLarge
 from vizd.diagnosis.deliveries.fold import Deliveries
 from vizd.diagnosis.incidents.fold import Incidents
@@ -220,7 +212,7 @@ class IncidentSaver:
         self._last_work = FileSpan(started_ms, self._now_ms)
 
     async def _save_late_notifications(self, incident_id: str) -> None:
-        """Add them to the entry of an incident that the log no longer has. Its files can't be written again."""
+        """Add them to the entry of an incident that the log no longer has."""
         self._notified_late.discard(incident_id)
         _, entry = self._store.catalog.find(incident_id)
         if entry is None:
@@ -229,9 +221,17 @@ class IncidentSaver:
         if not _has_other_items(entry, account):
             return
         try:
-            await self._store.write_entry(replace(entry, notifications=account))
+            await self._store.write_entry(await self._with_account(entry, account))
         except OSError as error:
             self._disk.report_error(f"the notifications about {incident_id} can't be saved: {describe_error(error)}")
+
+    async def _with_account(self, entry: Entry, account: Account) -> Entry:
+        """Return an entry with other notifications. If the incident has ended in its last file, that gets them now."""
+        part, to_ms = entry.last_part, entry.incident.to_ms
+        has_ended_in_file = part is not None and to_ms is not None and to_ms <= entry.parts[part].to_ms
+        if part and has_ended_in_file and not entry.incident.part_of and _has_other_items(entry, account):
+            await self._store.write_account(entry, part, account)
+        return replace(entry, notifications=account)
 
     async def _try_to_save(self, pending: _Pending, *, is_stopping: bool) -> None:
         try:
@@ -261,18 +261,16 @@ class IncidentSaver:
         """Write the entry of an incident, and the files that the plan asks for."""
         # It stays due until the whole save has succeeded.
         pending.due_ms = _AT_ONCE
-        was_notified, pending.is_notified = pending.is_notified, False
+        pending.is_notified = False
         incident = self._incidents.get(pending.incident.id) or pending.incident
         log = self._extent_for(pending)
         entry = pending.entry or await self._first_entry(pending, incident, log)
-        entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
         account = self._deliveries.account_of(incident)
         # The log may have removed the incident since the last save, and its notifications with it.
         if entry.notifications is None or len(account.items) >= len(entry.notifications.items):
-            entry = replace(entry, notifications=account)
+            entry = await self._with_account(entry, account)
+        entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
         spans = spans_to_write(incident, entry, log, is_stopping=is_stopping)
-        if was_notified and not spans and not incident.open:
-            spans = span_to_repeat(entry, log)
         too_large: PartTooLarge | None = None
         for part, span in spans.items():
             # The entry is written first, so that the incident is kept even if its events are not.

@@ -12,6 +12,8 @@ from vizd.diagnosis.archive.catalog import Catalog, Entry, Usage
 from vizd.diagnosis.archive.directory import DELETED, describe_error
 from vizd.diagnosis.archive.disk import Disk
 from vizd.diagnosis.archive.expiry import Expiry
+from vizd.diagnosis.archive.file_writer import FileWriter
+from vizd.messages.notifications import Account
 
 __all__ = ["IncidentStore", "LostWindows", "PartTooLarge", "WriteFile"]
 
@@ -60,16 +62,19 @@ class IncidentStore:
         max_bytes: int,
         write_file: WriteFile,
         read_window_starts: Callable[[Path], set[int]],
+        copy_with_account: Callable[[Path, FileWriter, str, Account], None],
     ) -> None:
         """
         :param max_bytes: the size of all incidents. One file may have half of it.
         :param read_window_starts: returns when the windows of an incident file start. It blocks.
+        :param copy_with_account: copies such a file, with other notifications about one incident. It blocks.
         """
         self.catalog = catalog
         self._disk = disk
         self._expiry = expiry
         self._max_bytes = max_bytes
         self._read_window_starts = read_window_starts
+        self._copy_with_account = copy_with_account
         self._write_file = write_file
         self._read_changed_ns: int | None = None
         """``Directory.changed_ns`` when ``read_if_changed`` last read it."""
@@ -164,7 +169,7 @@ class IncidentStore:
                 raise PartTooLarge("its files need nearly all of --keep-incidents-mb: use a higher limit")
             buffer.seek(0)
             buffer.truncate()
-            await self._disk.run(partial(directory.writer.append, data))
+            await self._disk.run(partial(directory.writer.write, data))
 
         try:
             await self._write_file(buffer, entry.incident.id, from_ms, to_ms, flush)
@@ -175,6 +180,18 @@ class IncidentStore:
             await self._disk.run(partial(directory.writer.commit, path))
         finally:
             # Not awaited, so that a save that is cancelled ends at once. The thread runs its jobs in order.
+            self._disk.run(directory.writer.discard)
+
+    async def write_account(self, entry: Entry, part: str, account: Account) -> None:
+        """Replace the notifications in a file. After an error, which is reported, the previous one stays."""
+        directory = self._disk.directory
+        path = directory.part_path(entry.name, part)
+        try:
+            await self._disk.run(partial(self._copy_with_account, path, directory.writer, entry.incident.id, account))
+            await self._disk.run(partial(directory.writer.commit, path))
+        except (OSError, ValueError) as error:
+            self._disk.report_error(f"the later notifications can't be added to {path}: {describe_error(error)}")
+        finally:
             self._disk.run(directory.writer.discard)
 
     def _protect_previous_file(self, previous: Path, from_ms: int, to_ms: int | None) -> None:
