@@ -12,6 +12,7 @@ from tests.support.web.archive_case import HOUR_MS, ArchiveCase
 from tests.support.web.served_log import Served
 from vizd.cli.spreadsheet import page_cells
 from vizd.diagnosis.deliveries import history
+from vizd.diagnosis.notify import alerts
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.eventlog.deliveries import Delivery, ListedReceiver, NotifierRecord, Roster, Subject
 from vizd.eventlog.window import WindowDraft
@@ -87,6 +88,26 @@ class HistoryTests(SynchronousTestCase):
         cluster.kill(3)
         cluster.run(70)
         self.assertEqual([result for _, _, result in rows(cluster.served())], ["sent", "held", "sent"])
+
+    def test_a_reminder_that_a_silence_covers_is_held(self) -> None:
+        cluster = PagedCluster(PAGER, settings=Settings(repeat_s=30))
+        cluster.lose(2)
+        cluster.run(20)
+        cluster.request(begin(30_000))
+        cluster.run(40)
+        self.assertEqual(rows(cluster.served())[1:], [("pager", "reminder", "held"), ("pager", "reminder", "sent")])
+
+    def test_closing_a_surplus_alert_is_an_end_that_says_so(self) -> None:
+        self.patch(alerts, "_MAX_OPEN_ALERTS", 1)
+        cluster = PagedCluster(PAGER)
+        cluster.lose(2)
+        cluster.run(20)
+        cluster.kill(3)
+        cluster.run(20)
+        items = answer_about_one(cluster)["notifications"]
+        self.assertEqual([item["title"] for item in items], [message.title for _, message in cluster.arrived])
+        self.assertEqual([item["kind"] for item in items], ["page", "page", "end"])
+        self.assertEqual(items[-1]["reason"], "it closes only the oldest alert of an incident that goes on")
 
     def test_a_message_that_waits_for_its_quota_is_held(self) -> None:
         cluster = PagedCluster(CHAT, settings=Settings(repeat_s=2))

@@ -14,6 +14,7 @@ from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.pace import MAX_RETRY_AFTER_S, MAX_RETRY_S
 from vizd.diagnosis.notify.schedule import GIVE_UP_S, Schedule
+from vizd.state.silences import Silence
 
 
 class ContentTests(ScheduleCase):
@@ -339,6 +340,17 @@ class FurtherShardTests(ScheduleCase):
         self.assertEqual(self.kinds(10, self.outage(9)) + self.kinds(30, self.outage(8)), [])
         kinds = [self.kinds(20, self.outage(shards)) for shards in (9, 10, 17, 18)]
         self.assertEqual(kinds, [["failure"], [], [], ["failure"]])
+
+    def test_a_silence_holds_back_only_those_that_would_ring(self) -> None:
+        silence = Silence(id="s", nodes=(), from_ms=0, until_ms=10**9, by="Ana")
+        self.situation = Situation(silenced=Silenced(is_cluster=True), silences=[silence])
+        self.during(10, self.outage(9))
+        self.assertEqual(self.schedule.find_holds("pager"), [])
+        self.during(10)
+        holds = [(hold.subject.kind, hold.reason) for hold in self.schedule.find_holds("pager")]
+        self.assertEqual(holds, [("page", "the silence s of Ana")])
+        self.situation = Situation()
+        self.assertEqual(self.kinds(1), ["failure"])
 
     def test_they_ring_again_after_another_fault_even_a_minor_one(self) -> None:
         self.during(20, self.outage(9))

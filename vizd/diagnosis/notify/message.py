@@ -70,6 +70,7 @@ class Message(NamedTuple):
     :ivar incident_id: of the incident that it describes; ``None`` if the body names none.
     :ivar link: to that incident; or ``None``.
     :ivar subjects: what it says about each of its incidents, for the history.
+    :ivar remark: the ``reason`` in the history if it is sent.
     """
 
     title: str
@@ -83,6 +84,7 @@ class Message(NamedTuple):
     incident_id: str | None = None
     link: str | None = None
     subjects: tuple[Subject, ...] = ()
+    remark: str | None = None
 
     @property
     def body(self) -> str:

@@ -10,8 +10,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from vizd.diagnosis.incidents.incident import Incident
-from vizd.diagnosis.incidents.response.faults import GROWTH
+from vizd.diagnosis.incidents.response.faults import GROWTH, Fault
 from vizd.diagnosis.notify.alerts import create_alerts
 from vizd.diagnosis.notify.focus import focused
 from vizd.diagnosis.notify.inputs import Settings, Situation
@@ -25,6 +24,7 @@ from vizd.messages.notifications import PAGE
 __all__ = ["Outbox", "has_reached"]
 
 _OVER_QUOTA = "the quota of messages to this receiver"
+_SURPLUS_ALERT = "it closes only the oldest alert of an incident that goes on"
 
 
 def has_reached(notice: Notice, severity: str) -> bool:
@@ -162,28 +162,28 @@ class Outbox:
         message = self._take_news(now_s, situation) or self._take_closing(now_s, situation)
         return message or self._take_acknowledgement(now_s, situation)
 
-    def find_holds(self, situation: Situation, versions: Mapping[str, Incident]) -> list[Hold]:
+    def find_holds(self, now_s: float, situation: Situation, silenced_faults: Mapping[str, set[Fault]]) -> list[Hold]:
         """Return the messages that wait for a silence or a quota. Call it after ``take``.
 
-        :param versions: the newest one of each open incident, by its id.
+        :param silenced_faults: what would page without the silences, by the id of each open incident.
         """
         waiting = [(notice, news, _OVER_QUOTA) for notice, news in self._over_quota]
-        for incident in versions.values() if situation.silences else ():
-            notice = self._notices.get(incident.id)
-            if notice is not None and (silences := self._name_silences(notice, incident, situation)):
-                waiting.append((notice, News.NEW, silences))
-        return [Hold(subject_of(notice, news, self._settings), why) for notice, news, why in waiting]
+        for notice_id, faults in silenced_faults.items():
+            notice = self._notices.get(notice_id)
+            if notice is None or notice.level == ENDED or not self._concerns(notice):
+                continue
+            knowledge = self._knowledge(notice)
+            news = self._news_of_open(notice, now_s, situation)
+            if faults and not notice.stake.is_beyond(knowledge.confirmed):
+                # A further fault does not get into the stake while its silence lasts.
+                nodes = [fault.node for fault in faults if fault.node is not None]
+                waiting.append((notice, News.WORSE, situation.name_silences(nodes)))
+            elif news is not None and knowledge.is_muted and not knowledge.is_sending and self._takes(notice, news):
+                waiting.append((notice, news, situation.name_silences(notice.nodes)))
+        return [Hold(subject_of(notice, news, self._settings), why) for notice, news, why in waiting if why]
 
-    def _name_silences(self, notice: Notice, incident: Incident, situation: Situation) -> str:
-        """Return the silences that hold back a page about an open incident; nothing if none does."""
-        knowledge = self._knowledge(notice)
-        if knowledge.is_sending or not self._concerns(notice):
-            return ""
-        if notice.stake.is_beyond(knowledge.confirmed):
-            return situation.name_silences(notice.nodes) if knowledge.is_muted else ""
-        # A further fault does not get into the stake while its silence lasts.
-        faults = notice.known.find_silenced(incident, situation.silenced)
-        return situation.name_silences([fault.node for fault in faults if fault.node is not None]) if faults else ""
+    def _takes(self, notice: Notice, news: News) -> bool:
+        return news is not News.BETTER or self._alerts.takes_good_news(notice)
 
     def finish(self, message: Message, now_s: float, *, is_sent: bool, retry_after_s: float) -> None:
         """Process the result of the message of ``take``.
@@ -247,12 +247,12 @@ class Outbox:
         """Count the good news that the receiver does not take as known, and return the other news."""
         remaining = []
         for due in all_due:
-            if due.news is News.BETTER and not self._alerts.takes_good_news(due.notice):
+            if self._takes(due.notice, due.news):
+                remaining.append(due)
+            else:
                 due.knowledge.attempted = due.notice.stake
                 due.knowledge.confirmed = due.notice.stake
                 self._on_change()
-            else:
-                remaining.append(due)
         return remaining
 
     def _find_due(self, now_s: float, situation: Situation) -> list[_Due]:
@@ -267,17 +267,22 @@ class Outbox:
     def _news(self, notice: Notice, now_s: float, situation: Situation) -> News | None:
         """Return why the receiver needs a message about a notice; ``None`` if it needs none."""
         knowledge = self._knowledge(notice)
-        known = knowledge.confirmed
         if not self._concerns(notice):
             return None
         if self._alerts.has_missed_loss(notice):
             return News.END
         if notice.level == ENDED:
             awaits_end_of_silence = knowledge.is_muted and knowledge.attempted == NOTHING
-            is_end_due = known.level != ENDED and self._alerts.takes_end(notice) and not awaits_end_of_silence
-            return News.END if is_end_due else None
+            is_end_due = knowledge.confirmed.level != ENDED and self._alerts.takes_end(notice)
+            return News.END if is_end_due and not awaits_end_of_silence else None
         if knowledge.is_muted or notice.held_s is not None:
             return None
+        return self._news_of_open(notice, now_s, situation)
+
+    def _news_of_open(self, notice: Notice, now_s: float, situation: Situation) -> News | None:
+        """Return the news about an open incident, even if it has to wait."""
+        knowledge = self._knowledge(notice)
+        known = knowledge.confirmed
         if notice.stake.is_beyond(known):
             return News.NEW if known == NOTHING else News.WORSE
         # Until the nodes have reconnected, the text describes the time before the start. A caveat says so.
@@ -351,7 +356,7 @@ class Outbox:
         if found is None:
             return None
         notice, alert = found
-        message = self._compose([notice], situation)
-        # If an open incident has more alerts than it needs, closing one tells nobody anything about it.
-        subjects = message.subjects if notice.level == ENDED else ()
-        return message._replace(alert=alert, closes_alert=True, subjects=subjects)
+        message = self._compose([notice], situation)._replace(alert=alert, closes_alert=True)
+        if notice.level == ENDED:
+            return message
+        return message._replace(subjects=(replace(message.subjects[0], kind="end"),), remark=_SURPLUS_ALERT)

@@ -59,7 +59,7 @@ class Recorder:
             receiver=str(receiver),
             subjects=message.subjects,
             result=SENT if attempt.has_arrived else FAILED,
-            reason=reason,
+            reason=reason or message.remark,
             failing_ms=failing_ms,
             reported=reported,
         )

@@ -13,6 +13,7 @@ from functools import partial
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.known import MAX_HOLD_MS, Circumstances, Known
 from vizd.diagnosis.notify.audience import NO_REFUSAL, Refusal
 from vizd.diagnosis.notify.groups import RecipientGroups
@@ -77,6 +78,8 @@ class Schedule:
         self._situation = Situation()
         self._versions: dict[str, Incident] = {}
         """The newest version of each open incident that has a notice."""
+        self._silenced_faults: dict[str, set[Fault]] = {}
+        """During a silence, what would page without it, by the id of each open incident."""
         self.has_pager = False
         self._groups: dict[str, RecipientGroups] = {}
         self.set_receivers(receivers, incidents=())
@@ -301,6 +304,7 @@ class Schedule:
         if 0 < situation.log_ms == self._first_log_ms:
             situation = replace(situation, has_just_resumed=True)
         self._situation = situation
+        self._silenced_faults.clear()
         for outbox in self._outboxes:
             outbox.release_shared_alerts()
         notices = list(self._state.notices.values())
@@ -357,6 +361,8 @@ class Schedule:
                 others=all_known,
             )
             notice.follow(incident, previous_s, circumstances)
+            if situation.silences:
+                self._silenced_faults[notice.id] = notice.known.find_silenced(incident, circumstances)
         if _stored_details(notice) != before:
             self._note_change()
 
@@ -401,7 +407,8 @@ class Schedule:
     def find_holds(self, receiver_key: str) -> list[Hold]:
         """Return the messages to a receiver that wait for a silence or a quota. Call it after ``take``."""
         outboxes = self._groups[receiver_key].outboxes.values()
-        return [hold for outbox in outboxes for hold in outbox.find_holds(self._situation, self._versions)]
+        faults = self._silenced_faults
+        return [hold for outbox in outboxes for hold in outbox.find_holds(self.now_s, self._situation, faults)]
 
     def finish(
         self,

@@ -97,7 +97,7 @@ class ThreadTransport:
                 return Attempt("it has been removed")
             attempt = self._result_of_overdue(receiver, message) or await self._attempt_in_thread(receiver, message)
         name = str(receiver)
-        about = _about(message.subjects or [Subject(message.incident_id, "", "end of a surplus alert")])
+        about = _about(message.subjects)
         if attempt.has_arrived:
             _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title + about)
         if attempt.error is not None:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Incident
@@ -140,12 +141,12 @@ class Known(msgspec.Struct):
             news |= self._news_of_shards(incident, present, circumstances, has_new_cause=bool(unknown))
         return news
 
-    def find_silenced(self, incident: Incident, silenced: Silenced) -> set[Fault]:
-        """Return the faults that people do not know, and that would page without a silence."""
-        faults = {fault for fault in PresentFaults.of(incident).critical if fault.is_of_node or fault.is_loss}
-        if outage_size(incident) and not self.outage.size:
-            faults.add(OUTAGE)
-        return {fault for fault in faults if silenced.covers(fault) and not self.has(fault)}
+    def find_silenced(self, incident: Incident, circumstances: Circumstances) -> set[Fault]:
+        """Return what ``follow`` would return if all silences ended now. Nothing changes."""
+        unsilenced = circumstances._replace(silenced=Silenced())
+        # Only the outage is changed in place.
+        outage = replace(self.outage, shards=dict(self.outage.shards))
+        return replace(self, outage=outage).follow(incident, unsilenced)
 
     def accept(self, incident: Incident, circumstances: Circumstances, news: Collection[Fault] = ()) -> set[Fault]:
         """Take all that is wrong now as known, also what is too little for news, but nothing that is silenced.
