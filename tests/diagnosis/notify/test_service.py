@@ -30,13 +30,14 @@ QUICK_FAILURES = """
 from vizd.diagnosis.deliveries import failures
 from vizd.diagnosis.notify import dispatcher, failure_reporter, heartbeat, transport
 failures._FAILING_AFTER_MS, failures._PAGE_OVERDUE_MS, transport.SEND_TIMEOUT_S = 500, 500, 1
-dispatcher._REPORTS_AFTER_S, heartbeat.INTERVAL_S = 0.5, 1
+dispatcher._REPORTS_AFTER_S, heartbeat.INTERVAL_S, heartbeat._START_GRACE_S = 0.5, 1, 0
 """
 QUICK_RELOAD = """
 from vizd.access import reloader
 from vizd.config.followed_receivers import ReceiversFile
 ReceiversFile.RELOAD_INTERVAL_S, reloader.HANGS_AFTER_S = 0.05, 1
 """
+FOLLOWED_FAILURES = QUICK_FAILURES + QUICK_RELOAD
 
 
 class NotifierTests(SharedCase):
@@ -112,14 +113,33 @@ class NotifierTests(SharedCase):
         self.assertEqual(good.titles(2), [DIED, ENDED])
 
     def with_failing_pagers(self, chat: Webhook) -> list[str]:
-        """Return the options for a chat, for pagers that answer 401, 503 and nothing, and for a heartbeat."""
+        """Return the options for a chat, for pagers that answer 401, 503, nothing and 200, and for a heartbeat."""
         options = self.options(chat)
-        pagers = [f"goalert://127.0.0.1:{self.webhook(each).port}/{GOALERT_KEY}" for each in (401, 503, None)]
-        Path(options[0].partition("=")[2]).write_text("\n".join([chat.url, *pagers]))
-        return [*options, f"--heartbeat-url=http://127.0.0.1:{self.webhook().port}/"]
+        self.receivers_path = Path(options[0].partition("=")[2])
+        self.working_pager, self.monitor = self.webhook(), self.webhook()
+        pagers = [self.webhook(401), self.webhook(503), self.webhook(None), self.working_pager]
+        urls = [f"goalert://127.0.0.1:{pager.port}/{GOALERT_KEY}" for pager in pagers]
+        self.receivers_path.write_text("\n".join([chat.url, *urls]))
+        return [*options, f"--heartbeat-url=http://127.0.0.1:{self.monitor.port}/"]
+
+    def check_and_remove_working_pager(self, chat: Webhook, *daemons: Daemon) -> None:
+        """It gets the page and no warning, and keeps the heartbeat going."""
+        for daemon in daemons:
+            self.check_warnings(daemon)
+        self.assertRegex(chat.titles(2)[1], r"^prod-eu: WARNING: Notifications to line . \(GoAlert\) fail.$")
+        beat_count = len(self.monitor.gets)
+        daemons[0].wait_until(lambda: len(self.monitor.gets) > beat_count + len(daemons))
+        self.assertFalse(any(daemon.has_said("no pager accepts") for daemon in daemons))
+        [page] = self.working_pager.posts
+        self.assertIn(DIED, str(page))
+        others, _, _ = self.receivers_path.read_text().rpartition("\n")
+        self.receivers_path.write_text(others)
 
     def check_failing_pagers(self, daemon: Daemon) -> None:
         daemon.wait_for("withheld: no pager accepts the page")
+        self.check_warnings(daemon)
+
+    def check_warnings(self, daemon: Daemon) -> None:
         daemon.wait_for_stats(lambda _: len(daemon.get("/health")[1].get("warnings", ())) == 3)
         warnings = daemon.get("/health")[1]["warnings"]
         for warning, reason in zip(warnings, ("2 .*status 401", "3 .*status 503", "4 .*answer"), strict=True):
@@ -131,15 +151,15 @@ class NotifierTests(SharedCase):
         items = daemon.get(f"/api/notifications?incident={incident['id']}")[1]["notifications"]
         results = sorted((item["receiver"], item["kind"], item["result"]) for item in items)
         failed = [(f"line {line} (GoAlert)", "page", "failed") for line in (2, 3, 4)]
-        self.assertEqual(results, [("line 1 (JSON)", "page", "sent"), *failed])
+        self.assertEqual(results, [("line 1 (JSON)", "page", "sent"), *failed, ("line 5 (GoAlert)", "page", "sent")])
 
     def test_failing_pagers_are_a_warning_that_survives_a_restart(self) -> None:
         chat = self.webhook()
         options = [*self.with_failing_pagers(chat), f"--data-dir={Path(self.mktemp()).absolute()}"]
-        first = self.alone(*options, prelude=QUICK_FAILURES)
+        first = self.alone(*options, prelude=FOLLOWED_FAILURES)
         self.kill_node(first)
+        self.check_and_remove_working_pager(chat, first)
         self.check_failing_pagers(first)
-        self.assertRegex(chat.titles(2)[1], r"^prod-eu: WARNING: Notifications to line . \(GoAlert\) fail.$")
         first.wait_for(r"status 401 \(page, incident node-")
         self.assertEqual(first.end(), 0)
         second = self.alone(*options, prelude=QUICK_FAILURES)
@@ -154,20 +174,21 @@ class NotifierTests(SharedCase):
         [row] = csv.DictReader(printed("incidents", "--csv"))
         self.assertEqual(list(row.items())[-3::2], [("pages", "1"), ("acknowledged", "")])
         items = csv.DictReader(printed("notifications", row["id"], "--csv"))
-        self.assertEqual([item["time"] for item in items if item["result"] == "sent"], [row["first_page"]])
+        sent_times = [item["time"] for item in items if item["result"] == "sent"]
+        self.assertEqual((len(sent_times), sent_times[0]), (2, row["first_page"]))
         self.assertRegex("\n".join(printed("notifications", "--from=-5m")), r"page +line 2 \(GoAlert\) +failed")
 
     def test_all_daemons_of_a_redis_know_the_failing_pagers(self) -> None:
         self.redis()
         chat = self.webhook()
         options = self.with_failing_pagers(chat)
-        sender = self.daemon(*options, prelude=QUICK_FAILURES)
+        sender = self.daemon(*options, prelude=FOLLOWED_FAILURES)
         without_file = self.daemon("--cluster-name=prod-eu", options[-1], prelude=QUICK_FAILURES)
         self.kill_node(sender)
+        self.check_and_remove_working_pager(chat, sender, without_file)
         for daemon in sender, without_file:
             self.check_failing_pagers(daemon)
             self.check_history(daemon)
-        self.assertIn("(GoAlert) fail.", chat.titles(2)[1])
 
     def test_the_daemon_follows_its_file_and_keeps_the_last_good_one(self) -> None:
         old, new = self.webhook(), self.webhook()
