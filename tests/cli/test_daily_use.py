@@ -234,6 +234,12 @@ class OtherDaemonTests(VizctlCase):
             line = self.vizctl("status", "--url", daemon.url, status=status).stdout
             self.assertIn("The daemon is degraded: the disk is full.", line)
 
+    def test_status_shows_a_warning_of_the_daemon_during_an_outage_too(self) -> None:
+        degraded = {"status": "degraded", "reasons": ["the pager fails"], "warnings": ["the pager fails"]}
+        for health, line in (degraded, "It. The daemon is degraded: the pager fails."), (500, "It."):
+            daemon = ScriptedDaemon(self, incidents=[summary("critical")], health=[health])
+            self.assertEqual(self.vizctl("status", "--url", daemon.url, status=2).stdout, f"CRITICAL: {line}\n")
+
     def test_the_exit_status_of_status(self) -> None:
         well, degraded = [{"status": "ok"}], [{"status": "degraded", "reasons": ["the disk is full"]}]
         idle = summary(None)

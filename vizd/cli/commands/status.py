@@ -89,18 +89,24 @@ async def _read_model(api: Api) -> Model:
 
 
 async def _read_verdict(api: Api, model: Model) -> Verdict:
-    """Return the verdict of ``top``. If that is ``well`` but the daemon is not healthy, return one about that."""
+    """Return the verdict of ``top``, with the daemon's warnings. It is ``well`` only if the daemon is healthy."""
     verdict = verdict_of(model)
-    if verdict.severity != "well":
+    is_well = verdict.severity == "well"
+    try:
+        health = await api.health()
+    except DaemonError:
+        # The error must not hide a problem of the cluster.
+        if is_well:
+            raise
         return verdict
-    health = await api.health()
-    if health["status"] == "ok":
-        return verdict
-    reasons = "; ".join(health["reasons"])
+    warnings = health.get("warnings")
     # With only warnings, the daemon does know that the cluster is well.
-    if health["reasons"] == health.get("warnings"):
-        return Verdict("warning", join_sentences(verdict.text, f"The daemon is degraded: {reasons}."))
-    return Verdict("unknown", f"The daemon is {health['status']}: {reasons}.")
+    if is_well and health["status"] != "ok" and health["reasons"] != warnings:
+        return Verdict("unknown", f"The daemon is {health['status']}: {'; '.join(health['reasons'])}.")
+    if not warnings:
+        return verdict
+    text = join_sentences(verdict.text, f"The daemon is degraded: {'; '.join(warnings)}.")
+    return Verdict("warning" if is_well else verdict.severity, text)
 
 
 def _print_status(output: Output, exit_status: ExitStatus, verdict: Verdict, model: Model) -> None:
