@@ -8,6 +8,7 @@ from tests.support.notifications import FakeReceiver, opened, record_of
 from vizd.diagnosis.incidents.incident import Headline, Incident, Stop
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.schedule import Schedule
 
 TICK_S = 0.5
@@ -40,7 +41,7 @@ class ScheduleCase(SynchronousTestCase):
         self.schedule.advance(self.now_s, self.situation)
         message = self.schedule.take(self.receiver)
         if message is not None:
-            self.schedule.finish(self.receiver, is_sent=is_sent, retry_after_s=retry_after_s)
+            self.schedule.finish(self.receiver, Attempt(None if is_sent else "refused", retry_after_s=retry_after_s))
         return message
 
     def during(self, seconds: float, *versions: Incident, is_sent: bool = True) -> list[Message]:

@@ -9,6 +9,7 @@ from tests.support.notifications import FakeReceiver, ended, opened, record_of
 from vizd.diagnosis.incidents.incident import Acknowledgement, Incident
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.inputs import Settings, Situation
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.receivers_file import read_receivers
 from vizd.diagnosis.notify.schedule import Schedule
 
@@ -41,7 +42,7 @@ class AcknowledgementTests(SynchronousTestCase):
             self.schedule.advance(self.now_s, self.situation)
             for receiver in RECEIVERS:
                 if message := self.schedule.take(receiver.key):
-                    self.schedule.finish(receiver.key, is_sent=is_sent)
+                    self.schedule.finish(receiver.key, Attempt(None if is_sent else "refused"))
                     labels.setdefault(receiver.key, []).append(message.title.partition(":")[0])
                     self.last = message
         return labels

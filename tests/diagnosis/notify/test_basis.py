@@ -7,6 +7,7 @@ from tests.support.notifications import FakeReceiver, record_of
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.inputs import Settings
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.schedule import Schedule
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
@@ -62,14 +63,14 @@ class NewRulesTests(SynchronousTestCase):
             self.schedule.advance(cluster.now_ms / 1_000, self.source.situation())
             if message := self.schedule.take("chat"):
                 self.chat.append((message.title.partition(":")[0], message.kind))
-                self.schedule.finish("chat", is_sent=True)
+                self.schedule.finish("chat", Attempt())
             if message := self.schedule.take("pager"):
                 if message.closes_alert:
                     self.open_alerts.remove(message.alert)
                 elif message.alert not in self.open_alerts:
                     self.open_alerts.add(message.alert)
                     self.rings.append(message.title)
-                self.schedule.finish("pager", is_sent=True)
+                self.schedule.finish("pager", Attempt())
 
     def test_an_incident_that_is_no_longer_found_ends_without_a_claim_of_recovery(self) -> None:
         self.restart(NO_DISK_RULES)

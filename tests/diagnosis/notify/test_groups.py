@@ -12,6 +12,7 @@ from tests.support.mail_server import MailServer
 from tests.support.notifications import FakeReceiver, ThreadsClock, ended, opened
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.notify.inputs import Settings, Situation
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.receivers_file import read_receivers
 from vizd.diagnosis.notify.schedule import GIVE_UP_S, Schedule
 from vizd.diagnosis.notify.service import Notifier
@@ -174,7 +175,8 @@ class PagerTests(SynchronousTestCase):
             accepted = keys - self.refused
             for key in accepted:
                 (self.open[key].discard if message.closes_alert else self.open[key].add)(message.alert)
-            self.schedule.finish("pager", is_sent=accepted == keys, accepted=accepted)
+            attempt = Attempt() if accepted == keys else Attempt("refused", accepted=frozenset(accepted))
+            self.schedule.finish("pager", attempt)
             requests += ["".join(sorted(accepted))] if accepted else []
         return requests
 

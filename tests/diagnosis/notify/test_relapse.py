@@ -16,6 +16,7 @@ from vizd.diagnosis.incidents.response import known
 from vizd.diagnosis.incidents.response.faults import LOW_SPACE
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.inputs import Settings, Situation
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.schedule import Schedule
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
@@ -54,7 +55,7 @@ class Pager:
         message = schedule.take(PAGER.key)
         if message is None:
             return
-        schedule.finish(PAGER.key, is_sent=True)
+        schedule.finish(PAGER.key, Attempt())
         if message.closes_alert:
             self.alerts.remove(message.alert)
             return

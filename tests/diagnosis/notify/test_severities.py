@@ -11,6 +11,7 @@ from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Impact, Incident
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.schedule import Schedule
 from vizd.diagnosis.notify.schedules import Schedules
 from vizd.diagnosis.notify.state import join_states
@@ -50,7 +51,7 @@ class SeveritiesCase(SynchronousTestCase):
                 schedule = self.schedules.of(receiver.key)
                 if message := schedule.take(receiver.key):
                     is_sent = receiver.key not in self.failing
-                    schedule.finish(receiver.key, is_sent=is_sent)
+                    schedule.finish(receiver.key, Attempt(None if is_sent else "refused"))
                     self.messages[receiver.key] += [message] * is_sent
 
     def titles(self, key: str) -> list[str]:
@@ -115,7 +116,7 @@ class StoryTests(SeveritiesCase):
         old.advance(self.now_s, self.situation)
         for key in "chat", "pager":
             self.assertIsNotNone(old.take(key))
-            old.finish(key, is_sent=True)
+            old.finish(key, Attempt())
         self.start(CHAT, PAGER, stored=record_of(old))
         self.run_for(5)
         self.assertEqual(self.messages, {})

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from tests.support.notifications import record_of
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.schedule import Schedule
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
@@ -45,7 +46,7 @@ class Messages:
         self._schedule.advance(at_ms / 1_000, self._source.situation())
         if message := self._schedule.take(self._receiver.key):
             self.received.append((at_ms, message))
-            self._schedule.finish(self._receiver.key, is_sent=True)
+            self._schedule.finish(self._receiver.key, Attempt())
 
     @property
     def alarms_ms(self) -> list[int]:

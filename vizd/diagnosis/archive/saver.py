@@ -220,8 +220,9 @@ class IncidentSaver:
         account = self._deliveries.continued(incident_id, entry.notifications or NOT_RECORDED)
         if not _has_other_items(entry, account):
             return
+        entry = await self._with_account(entry, account)
         try:
-            await self._store.write_entry(await self._with_account(entry, account))
+            await self._store.write_entry(entry)
         except OSError as error:
             self._disk.report_error(f"the notifications about {incident_id} can't be saved: {describe_error(error)}")
 

@@ -101,7 +101,7 @@ class Alerts:
     def release_shared(self) -> None:
         """Keep a notice from closing an alert that another notice still needs. The last one closes it.
 
-        Notices share an alert if they were in the same message.
+        Notices share an alert if they were in the same message. Call it before ends are confirmed.
         """
 
 

@@ -332,15 +332,7 @@ class Dispatcher[R: Subscriber]:
         started_ms = self._clocks.wall_ms()
         attempt = await self._attempt(receiver, message)
         schedule = term.schedules.of(receiver.key)
-        # If only a piece of a split message has arrived, each further attempt would repeat that piece.
-        is_sent = attempt.has_arrived and not attempt.accepted
-        schedule.finish(
-            receiver.key,
-            is_sent=is_sent,
-            retry_after_s=attempt.retry_after_s,
-            accepted=attempt.accepted,
-            refusal=attempt.refusal,
-        )
+        schedule.finish(receiver.key, attempt)
         if attempt.error is None and schedule.reaches_everybody(receiver.key):
             self._transport.report_sent(receiver)
         if attempt.has_arrived:

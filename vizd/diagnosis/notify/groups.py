@@ -11,11 +11,12 @@ from collections.abc import Callable, Collection
 from copy import deepcopy
 from itertools import count
 
-from vizd.diagnosis.notify.audience import Audience, Refusal
+from vizd.diagnosis.notify.audience import Audience
 from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.notice import Knowledge
 from vizd.diagnosis.notify.outbox import Outbox
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.state import Addressee, State, group_key, receiver_key_of
 
 __all__ = ["RecipientGroups"]
@@ -67,19 +68,18 @@ class RecipientGroups:
                 return message._replace(audience=self._audience(key))
         return None
 
-    def finish(
-        self, now_s: float, *, is_sent: bool, retry_after_s: float, accepted: Collection[str], refusal: Refusal
-    ) -> None:
+    def finish(self, now_s: float, attempt: Attempt) -> None:
         """Process the result of the message of ``take``.
 
-        :param accepted: the digests of the recipients that have got it, although it has failed.
-        :param refusal: the mail addresses that were refused permanently.
         :raises ValueError: no message is on its way.
         """
         if self._sending is None:
             raise ValueError("no message is on its way")
         key, message = self._sending
         self._sending = None
+        accepted, refusal = attempt.accepted, attempt.refusal
+        # If only a piece of a split message has arrived, each further attempt would repeat that piece.
+        is_sent = attempt.has_arrived and not accepted
         # If no address accepts the message, the fault is probably not theirs, as with "relay denied".
         if refusal.digests and (accepted or self._has_other_group_accepted(key, now_s)):
             accepted = refusal.digests.union(accepted)
@@ -89,7 +89,7 @@ class RecipientGroups:
             is_sent = is_whole_group or len(self.outboxes) >= _MAX_GROUPS
             if not is_sent:
                 self._split_off(key, accepted).finish(message, now_s, is_sent=True, retry_after_s=0)
-        self.outboxes[key].finish(message, now_s, is_sent=is_sent, retry_after_s=retry_after_s)
+        self.outboxes[key].finish(message, now_s, is_sent=is_sent, retry_after_s=attempt.retry_after_s)
 
     def _has_other_group_accepted(self, key: str, now_s: float) -> bool:
         """Return whether a group that works already has the news that this one is being sent."""

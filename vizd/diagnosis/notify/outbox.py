@@ -101,7 +101,7 @@ class Outbox:
         :param on_change: called after a change that has to be stored.
         :param has_pager: returns whether this or another receiver keeps an alert about lost data open.
         """
-        self._alerts = create_alerts(receiver, key, notices, on_change)
+        self.alerts = create_alerts(receiver, key, notices, on_change)
         self._takes_acknowledgements = not (receiver.is_pager or receiver.has_fixed_action)
         self._key = key
         self._pace = pace
@@ -119,10 +119,6 @@ class Outbox:
     def _concerns(self, notice: Notice) -> bool:
         """Return false for a notice below the severity, which is only kept for a receiver that had a lower one."""
         return has_reached(notice, self._settings.severity) or self._knowledge(notice).attempted != NOTHING
-
-    def release_shared_alerts(self) -> None:
-        """Keep a notice from closing an alert that another notice still needs. Call it before ends are confirmed."""
-        self._alerts.release_shared()
 
     # Silences and ends.
 
@@ -144,12 +140,12 @@ class Outbox:
 
     def knows_end(self, notice: Notice) -> bool:
         """Return whether the receiver has confirmed the end of a notice, or does not need to."""
-        return self._knowledge(notice).confirmed.level == ENDED and not self._alerts.to_close(notice)
+        return self._knowledge(notice).confirmed.level == ENDED and not self.alerts.to_close(notice)
 
     def confirm_end_if_needless(self, notice: Notice) -> None:
         """Count the end of a notice as confirmed if the receiver needs no further request about it."""
         knowledge = self._knowledge(notice)
-        needs_request = self._concerns(notice) and self._alerts.needs_end(notice)
+        needs_request = self._concerns(notice) and self.alerts.needs_end(notice)
         if not needs_request and not knowledge.is_sending and not self.knows_end(notice):
             knowledge.confirmed = notice.stake
             self._on_change()
@@ -183,7 +179,7 @@ class Outbox:
         return [Hold(subject_of(notice, news, self._settings), why) for notice, news, why in waiting if why]
 
     def _takes(self, notice: Notice, news: News) -> bool:
-        return news is not News.BETTER or self._alerts.takes_good_news(notice)
+        return news is not News.BETTER or self.alerts.takes_good_news(notice)
 
     def finish(self, message: Message, now_s: float, *, is_sent: bool, retry_after_s: float) -> None:
         """Process the result of the message of ``take``.
@@ -197,7 +193,7 @@ class Outbox:
             self._pace.fail(now_s, retry_after_s)
 
         if is_sent and message.closes_alert:
-            self._alerts.note_closed(message.alert)
+            self.alerts.note_closed(message.alert)
         for notice in self._notices.values():
             knowledge = self._knowledge(notice)
             if is_sent and knowledge.is_sending:
@@ -225,7 +221,7 @@ class Outbox:
 
         # A retry keeps its key, unless it has gained news: the first attempt may have arrived.
         newest = next((due for due in all_due if due.is_new), first)
-        alert = self._alerts.choose(newest.notice, self._settings.cluster_name, is_new=newest.is_new)
+        alert = self.alerts.choose(newest.notice, self._settings.cluster_name, is_new=newest.is_new)
         notices = [self._as_worded(due, situation) for due in all_due]
         for due in all_due:
             self._record_attempt(due, alert)
@@ -261,7 +257,7 @@ class Outbox:
         for notice in self._notices.values():
             news = self._news(notice, now_s, situation)
             if news is not None:
-                all_due.append(_Due(notice, self._knowledge(notice), news, self._alerts.has_missed_loss(notice)))
+                all_due.append(_Due(notice, self._knowledge(notice), news, self.alerts.has_missed_loss(notice)))
         return sorted(all_due, key=_Due.rank)
 
     def _news(self, notice: Notice, now_s: float, situation: Situation) -> News | None:
@@ -269,11 +265,11 @@ class Outbox:
         knowledge = self._knowledge(notice)
         if not self._concerns(notice):
             return None
-        if self._alerts.has_missed_loss(notice):
+        if self.alerts.has_missed_loss(notice):
             return News.END
         if notice.level == ENDED:
             awaits_end_of_silence = knowledge.is_muted and knowledge.attempted == NOTHING
-            is_end_due = knowledge.confirmed.level != ENDED and self._alerts.takes_end(notice)
+            is_end_due = knowledge.confirmed.level != ENDED and self.alerts.takes_end(notice)
             return News.END if is_end_due and not awaits_end_of_silence else None
         if knowledge.is_muted or notice.held_s is not None:
             return None
@@ -307,7 +303,7 @@ class Outbox:
         if knowledge.attempted != due.notice.stake:
             knowledge.attempted = due.notice.stake
             self._on_change()
-        self._alerts.record_attempt(due.notice, alert, is_bad=due.is_bad)
+        self.alerts.record_attempt(due.notice, alert, is_bad=due.is_bad)
 
     def _compose(
         self, notices: Sequence[Notice], situation: Situation, news: Mapping[str, News] | None = None
@@ -322,7 +318,7 @@ class Outbox:
             news=news,
             caveat=situation.caveat,
             is_loss_disproved=bool(self._knowledge(first).confirmed.losses) and not first.stake.losses,
-            leaves_loss_open=self._alerts.mentions_open_loss(has_pager=self._has_pager()),
+            leaves_loss_open=self.alerts.mentions_open_loss(has_pager=self._has_pager()),
         )
         if message.kind == "success" and situation.is_in_doubt:
             return message._replace(kind="info")
@@ -352,7 +348,7 @@ class Outbox:
         """Return a request that closes an alert of a pager. It wakes nobody, so it uses no quota."""
         if not self._pace.may_request(now_s):
             return None
-        found = self._alerts.next_to_close(situation, self._settings.severity)
+        found = self.alerts.next_to_close(situation, self._settings.severity)
         if found is None:
             return None
         notice, alert = found

@@ -93,12 +93,8 @@ class Pace(msgspec.Struct):
             after a failure, but uses a quota again.
         """
         if self.may_request(now_s):
-            if self.is_paid:
-                return True
-            return self._pay(now_s, urgency)
-        if has_bad_news and now_s >= self.paused_s:
-            return self._pay(now_s, urgency)
-        return False
+            return self.is_paid or self._pay(now_s, urgency)
+        return has_bad_news and now_s >= self.paused_s and self._pay(now_s, urgency)
 
     def try_acquire_acknowledgement(self, now_s: float) -> bool:
         """As ``try_acquire``, for a message about an acknowledgement. Each attempt counts."""

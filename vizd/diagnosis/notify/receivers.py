@@ -32,17 +32,10 @@ daemon whose packets are dropped would always be sending to one of its receivers
 
 
 class Receiver:
-    """One URL. It is a ``Subscriber`` of the schedules.
+    """One URL. It is a ``Subscriber`` of the schedules, which describes its other attributes.
 
-    :ivar key: identifies it across restarts.
-    :ivar identity: of a pager, a digest that stays the same if only options in its URL change; otherwise ``None``.
-    :ivar severity: the lowest that it gets; ``None``: that of ``--notify-severity``.
     :ivar line: its line in the file.
     :ivar place: the same for messages and metrics, such as ``2`` or ``2 of file 1``.
-    :ivar is_pager: it keeps an alert open until a request with the same key closes it.
-    :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
-    :ivar takes_notes: it is a pager that can add to an alert without opening it.
-    :ivar has_fixed_action: it is the service of a pager, but its URL sets what each request does.
     :ivar service: such as ``Slack``.
     :ivar warning: why the URL probably does not do what its author wants; or ``None``.
     """
@@ -88,11 +81,12 @@ class Receiver:
         """Whether an answer has ever timed out."""
         self._unreachable_count = 0
         """The number of attempts in a row whose TCP connection has timed out."""
-        self.is_pager = isinstance(self._adapter, Pager) and self._adapter.closes_alerts(self._parameters)
-        self.fixed_alert = self._adapter.fixed_key(plugin) if isinstance(self._adapter, Pager) else None
-        self.has_fixed_action = isinstance(self._adapter, Pager) and not self.is_pager
-        self.takes_notes = isinstance(self._adapter, Pager) and self._adapter.takes_notes
-        destination = self._adapter.destination(plugin) if isinstance(self._adapter, Pager) and self.is_pager else None
+        pager = self._adapter if isinstance(self._adapter, Pager) else None
+        self.is_pager = pager is not None and pager.closes_alerts(self._parameters)
+        self.fixed_alert = pager.fixed_key(plugin) if pager else None
+        self.has_fixed_action = pager is not None and not self.is_pager
+        self.takes_notes = pager is not None and pager.takes_notes
+        destination = pager.destination(plugin) if pager and self.is_pager else None
         self.identity = None if destination is None else _digest(destination)
         self._salt = destination or url
         mistake = self._adapter.mistake(plugin, url, self._parameters) or _lost_recipient(plugin, url)

@@ -15,12 +15,12 @@ import msgspec
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.known import MAX_HOLD_MS, Circumstances, Known
-from vizd.diagnosis.notify.audience import NO_REFUSAL, Refusal
 from vizd.diagnosis.notify.groups import RecipientGroups
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Hold, Message
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.outbox import Outbox
+from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.stake import ENDED, level_of
 from vizd.diagnosis.notify.state import Addressee, State, adapt_to_receivers, decode_state
 
@@ -80,7 +80,6 @@ class Schedule:
         """The newest version of each open incident that has a notice."""
         self._silenced_faults: dict[str, set[Fault]] = {}
         """During a silence, what would page without it, by the id of each open incident."""
-        self.has_pager = False
         self._groups: dict[str, RecipientGroups] = {}
         self.set_receivers(receivers, incidents=())
         for incident in incidents:
@@ -306,7 +305,7 @@ class Schedule:
         self._situation = situation
         self._silenced_faults.clear()
         for outbox in self._outboxes:
-            outbox.release_shared_alerts()
+            outbox.alerts.release_shared()
         notices = list(self._state.notices.values())
         all_known = [notice.known for notice in notices if notice.id in self._versions]
         for notice in notices:
@@ -410,24 +409,9 @@ class Schedule:
         faults = self._silenced_faults
         return [hold for outbox in outboxes for hold in outbox.find_holds(self.now_s, self._situation, faults)]
 
-    def finish(
-        self,
-        receiver_key: str,
-        *,
-        is_sent: bool,
-        retry_after_s: float = 0,
-        accepted: Collection[str] = (),
-        refusal: Refusal = NO_REFUSAL,
-    ) -> None:
-        """Process the result of the message of ``take``.
-
-        :param retry_after_s: the pause that the receiver has asked for.
-        :param accepted: the digests of the recipients that have got it, although it has failed.
-        :param refusal: the mail addresses that were refused permanently.
-        """
-        self._groups[receiver_key].finish(
-            self.now_s, is_sent=is_sent, retry_after_s=retry_after_s, accepted=accepted, refusal=refusal
-        )
+    def finish(self, receiver_key: str, attempt: Attempt) -> None:
+        """Process the result of the message of ``take``."""
+        self._groups[receiver_key].finish(self.now_s, attempt)
 
 
 def _stored_details(notice: Notice) -> bytes:

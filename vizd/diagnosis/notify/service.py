@@ -69,13 +69,11 @@ class Notifier(Service):
         """
         self._read_receivers = receivers
         self._receivers = receivers()
-        transport = ThreadTransport(self._receivers, reactor)
-        self._transport = transport
+        self._transport = ThreadTransport(self._receivers, reactor)
         alarm = StaleAlarm(socket.gethostname())
-        stale_source = StalenessSource(folds, staleness, alarm, wall_ms=wall_ms)
-        self.counts = transport.counts
+        self.counts = self._transport.counts
         self._clocks = Clocks(reactor, monotonic, wall_ms)
-        create_dispatcher = partial(Dispatcher[Receiver], transport=transport, clocks=self._clocks, offer=offer)
+        create_dispatcher = partial(Dispatcher[Receiver], transport=self._transport, clocks=self._clocks, offer=offer)
         log_dispatcher = create_dispatcher(
             settings=settings,
             source=LogSource(folds, staleness, alarm),
@@ -86,7 +84,7 @@ class Notifier(Service):
         )
         stale_dispatcher = create_dispatcher(
             settings=settings.without_incidents,
-            source=stale_source,
+            source=StalenessSource(folds, staleness, alarm, wall_ms=wall_ms),
             store=stale_store,
             receivers=self._current_receivers,
             on_start=partial(resume_alarm, alarm),
