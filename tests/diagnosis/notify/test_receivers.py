@@ -172,6 +172,10 @@ class ReceiverTests(SynchronousTestCase):
         path = self.file("# On call\rjson://a/1\rjson://a/2,json://a/3\njson://a/4?+x=y,https://b.example")
         self.assertEqual([each.line for each in read_receivers(path)], [2, 3, 3, 4])
 
+    def test_two_urls_of_one_service_in_a_line_have_different_names(self) -> None:
+        names = map(str, read_receivers(self.file("json://a/1,form://a/2,json://a/3")))
+        self.assertEqual(list(names), ["line 1 (JSON)", "line 1 (Form)", "URL 3 of line 1 (JSON)"])
+
     def test_a_comment_after_a_url_changes_no_receiver(self) -> None:
         urls = ["json://a/1", "json://a/2", f"{SLACK}/#ops"]
         commented = self.file(f"{urls[0]} # on call, json://a/3", f"{urls[1]}\u00a0#", f"{urls[2]}\t# chat")

@@ -178,11 +178,9 @@ class Dispatcher[R: Subscriber]:
 
     def _poll(self) -> None:
         # The source waits for ``on_start``, because the loaded schedule may have an incident that it must continue.
-        if self._term is None:
-            return
-        version = self._source.poll()
+        version = None if self._term is None else self._source.poll()
         if version is not None:
-            self._term.schedules.observe(version)
+            self.observe(version)
 
     def _follow_receivers(self) -> None:
         """Apply a change of the receivers."""

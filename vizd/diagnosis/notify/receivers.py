@@ -67,6 +67,7 @@ class Receiver:
         self.line = line
         self.place = f"{line} of file {file_number}" if file_number else str(line)
         self.service = str(plugin.service_name)
+        self.name = f"line {self.place} ({self.service})"
         self._url = url
         self._cluster_name = cluster_name
         _, _, query = url.partition("?")
@@ -97,7 +98,7 @@ class Receiver:
         self.warning = f"{self} {warnings}" if warnings else None
 
     def __str__(self) -> str:
-        return f"line {self.place} ({self.service})"
+        return self.name
 
     def continue_from(self, earlier: Receiver) -> None:
         """Keep the session and the timeouts of the same URL in an earlier version of the file."""

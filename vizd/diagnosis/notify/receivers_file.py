@@ -90,12 +90,15 @@ def parse_receivers(content: bytes, cluster_name: str, file_number: int) -> list
             continue
         line = split_line(number, text, comment)
         warnings = check_line(line)
-        for url in line.urls:
+        for url_number, url in enumerate(line.urls, 1):
             receiver = Receiver(url, number, cluster_name, warnings, file_number=file_number, severity=line.tag)
             if receiver.key in receivers:
                 raise ValueError(f"line {number} repeats line {receivers[receiver.key].line}; remove one of them")
             if len(receivers) == MAX_RECEIVERS:
                 raise ValueError(f"it has more than {MAX_RECEIVERS} URLs; remove some")
+            # The history has only the names, and would count one page to two namesakes twice.
+            if any(each.name == receiver.name for each in receivers.values()):
+                receiver.name = f"URL {url_number} of {receiver.name}"
             receivers[receiver.key] = receiver
     if not receivers:
         raise ValueError("it has no URL; write one in each line, such as ntfys://HOST/TOPIC")
