@@ -9,11 +9,11 @@ import asyncio
 import logging
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from functools import partial
-from itertools import groupby, repeat
+from itertools import batched, groupby, repeat
 from operator import itemgetter
 from typing import Any, NamedTuple, Unpack
 
@@ -106,7 +106,7 @@ class _Streams:
             self._node_names[node["node"]] = node["name"]
             self._disconnects[node["node"]] = deque(sorted(spans))
 
-    async def send(self, node: int, events: list[VizEvent]) -> None:
+    async def send(self, node: int, events: Sequence[VizEvent]) -> None:
         """Send events of one node, and wait until the daemon has received them."""
         if node not in self._publishers:
             await self._start_publisher(node)
@@ -276,8 +276,7 @@ class Replay:
         nodes_and_events = filter(None, map(self._parse_event, items, repeat(shift_ms)))
         for node, run in groupby(nodes_and_events, key=itemgetter(0)):
             events = [event for _, event in run]
-            for start in range(0, len(events), MAX_RUN_EVENTS):
-                batch = events[start : start + MAX_RUN_EVENTS]
+            for batch in batched(events, MAX_RUN_EVENTS, strict=False):
                 await self._streams.send(node, batch)
                 self.result.events += len(batch)
 
