@@ -26,6 +26,8 @@ _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
 SUSPECTED_MS = 6_000
 """Swim suspects a node within this time of its failure."""
+_UNNOTICED_MS = 5_000
+"""The verdict of a shard shows within this time of its last write that it has stopped."""
 _COUNTED_MS = 1_000
 """An engine reports its counters for this time."""
 _KEPT_MS = 600_000
@@ -206,8 +208,8 @@ class Downtime:
         """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
         backlog = self.backlog
         written_ms = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000
-        # The shard may have stopped just before the downtime, too late for a finding.
-        has_written_just_before = 0 <= backlog.from_ms - written_ms <= _CATCH_UP_MS
+        # The shard may have stopped just before the downtime, too late for a verdict.
+        has_written_just_before = 0 <= backlog.from_ms - written_ms <= _UNNOTICED_MS
         unobserved_ms = written_ms if has_written_just_before else backlog.from_ms
         if backlog.covers(noticed_ms):
             possible_ms = max(noticed_ms - SUSPECTED_MS, unobserved_ms)
