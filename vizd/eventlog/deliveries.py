@@ -42,6 +42,7 @@ class Delivery(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind"
     :ivar failing_ms: if no recipient of the receiver works: from the start of the attempt to the end of the pause that
         the receiver has asked for.
     :ivar follows_loss: earlier records could not be stored.
+    :ivar is_copy: other recipients of the receiver have got the message already.
     """
 
     at_ms: int
@@ -53,6 +54,7 @@ class Delivery(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind"
     failing_ms: tuple[int, int] | None = None
     reported: Reported | None = None
     follows_loss: bool = False
+    is_copy: bool = False
 
 
 class ListedReceiver(msgspec.Struct, frozen=True):

@@ -6,7 +6,7 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.actions import acknowledge, begin
-from tests.support.folds.paged_cluster import CHAT, PAGER, REFUSED, PagedCluster
+from tests.support.folds.paged_cluster import CHAT, ONE_REFUSED, PAGER, REFUSED, PagedCluster
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.web.archive_case import HOUR_MS, ArchiveCase
 from tests.support.web.served_log import Served
@@ -55,6 +55,22 @@ class HistoryTests(SynchronousTestCase):
         self.assertEqual(len(rows(cluster.served(), f"?to={back_ms}")), 3)
         self.assertEqual(len(rows(cluster.exported(to_ms=back_ms - 5_000))), 2)
         self.assertEqual(page_cells(answer_about_one(cluster)["notifications"])["pages"], 1)
+
+    def test_the_retries_for_one_of_several_recipients_are_no_further_page(self) -> None:
+        cluster = PagedCluster(CHAT)
+        cluster.errors[CHAT] = ONE_REFUSED
+        cluster.lose(2)
+        cluster.run(10)
+        [item] = answer_about_one(cluster)["notifications"]
+        self.assertEqual((item["result"], item["reason"]), ("sent", f"not all recipients have got it: {ONE_REFUSED}"))
+        cluster.errors.clear()
+        cluster.run(10)
+        [item] = answer_about_one(cluster)["notifications"]
+        self.assertEqual((item["result"], item["reason"], item["attempts"]), ("sent", None, len(cluster.requests)))
+        cluster.errors[CHAT] = ONE_REFUSED
+        cluster.lose(3)
+        cluster.run(20)
+        self.assertEqual(page_cells(answer_about_one(cluster)["notifications"])["pages"], 2)
 
     def test_a_record_makes_no_version_of_an_incident(self) -> None:
         cluster = PagedCluster(PAGER)

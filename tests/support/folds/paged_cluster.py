@@ -7,6 +7,7 @@ from twisted.internet.task import Clock, deferLater
 
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.notifications import FakeReceiver
+from vizd.diagnosis.notify.audience import EVERYONE
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
 from vizd.diagnosis.notify.failure_reporter import FailureReporter
 from vizd.diagnosis.notify.inputs import Settings
@@ -30,6 +31,7 @@ CHAT = Named("chat")
 MAIL = Named("mail")
 REFUSED = "it answered with HTTP status 401"
 UNAVAILABLE = "it answered with HTTP status 503"
+ONE_REFUSED = "the second recipient is refused"
 SILENT = "it has not answered within 30 s"
 
 
@@ -116,6 +118,11 @@ class _Transport:
     async def send(self, receiver: Named, message: Message) -> Attempt:
         self._cluster.requests.append((receiver, message))
         error = self._cluster.errors.get(receiver)
+        if error == ONE_REFUSED:
+            accepted = frozenset({"first recipient"}) if message.audience == EVERYONE else frozenset()
+            return Attempt(
+                error if message.audience.is_rest else None, is_partly_sent=bool(accepted), accepted=accepted
+            )
         if error is None:
             self._cluster.arrived.append((receiver, message))
         elif error == SILENT:

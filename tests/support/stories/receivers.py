@@ -34,8 +34,7 @@ class Receivers:
             return Attempt("it answered with HTTP status 503")
         is_report = incidents[0]["id"].startswith("receiver.")
         assert not (receiver.is_pager and is_report), "a pager is told that a receiver fails"
-        closes_surplus_alert = message.closes_alert and incidents[0]["state"] == "open"
-        for incident in () if closes_surplus_alert else incidents:
+        for incident in incidents:
             self._outcome.arrivals.append(Arrival(told.at_s, str(receiver), None if is_report else incident["id"]))
         if receiver.key not in UNRELIABLE:
             self._receive(receiver, message, told, is_report=is_report)

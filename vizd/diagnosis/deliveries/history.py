@@ -70,8 +70,11 @@ class History:
             attempts=int(delivery.result != HELD),
         )
         row = Row(delivery.key, item)
-        index = next((index for index in reversed(range(len(rows))) if _are_related(rows[index], row)), None)
-        continued = None if index is None else _continued(rows[index].item, item)
+        related = [index for index, earlier in enumerate(rows) if _are_related(earlier, row)]
+        if delivery.is_copy:
+            related = [index for index in related if rows[index].item["kind"] == subject.kind]
+        index = related[-1] if related else None
+        continued = None if index is None else _continued(rows[index].item, item, is_copy=delivery.is_copy)
         if index is None or continued is None:
             rows.append(row)
         else:
@@ -119,12 +122,14 @@ def _are_related(earlier: Row, later: Row) -> bool:
     return earlier.key == later.key and is_same_problem
 
 
-def _continued(earlier: Notification, later: Notification) -> Notification | None:
+def _continued(earlier: Notification, later: Notification, *, is_copy: bool) -> Notification | None:
     """Return one item for a message and its retry, or for a wait that goes on; ``None`` if they are two items."""
     if earlier["kind"] != later["kind"]:
         return None
     if earlier["result"] == later["result"] == HELD:
         return earlier if earlier["reason"] == later["reason"] else None
+    if is_copy and earlier["result"] == SENT:
+        return {**earlier, "reason": later["reason"], "attempts": earlier["attempts"] + 1}
     if earlier["result"] != FAILED or later["result"] == HELD:
         return None
     at_ms = later["at_ms"] if later["result"] == SENT else earlier["at_ms"]

@@ -65,7 +65,8 @@ class RecipientGroups:
             message = self.outboxes[key].take(now_s, situation)
             if message is not None:
                 self._sending = (key, message)
-                return message._replace(audience=self._audience(key))
+                is_copy = self._has_other_group_accepted(key, now_s)
+                return message._replace(audience=self._audience(key), is_copy=is_copy)
         return None
 
     def finish(self, now_s: float, attempt: Attempt) -> None:

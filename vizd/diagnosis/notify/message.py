@@ -71,6 +71,7 @@ class Message(NamedTuple):
     :ivar link: to that incident; or ``None``.
     :ivar subjects: what it says about each of its incidents, for the history.
     :ivar remark: the ``reason`` in the history if it is sent.
+    :ivar is_copy: other recipients of its receiver have got it already.
     """
 
     title: str
@@ -85,6 +86,7 @@ class Message(NamedTuple):
     link: str | None = None
     subjects: tuple[Subject, ...] = ()
     remark: str | None = None
+    is_copy: bool = False
 
     @property
     def body(self) -> str:

@@ -62,6 +62,7 @@ class Recorder:
             reason=reason or message.remark,
             failing_ms=failing_ms,
             reported=reported,
+            is_copy=message.is_copy,
         )
         self._store(delivery)
 
