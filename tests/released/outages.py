@@ -46,7 +46,8 @@ INCIDENT_KEYS = ("id", "cause", "severity", "open", "from_ms", "to_ms", "nodes",
 STATUS_KEYS = ("node", "name", "verdict", "watched", "shard", "leader", "term", "writes", "replicas")
 ACTION_KEYS = ("at_ms", "kind", "by")
 SILENCE_KEYS = ("id", "by", "nodes", "from_ms", "until_ms", "reason")
-"""Later versions may describe incidents, statuses, actions and silences in other words."""
+NOTIFICATION_KEYS = ("at_ms", "incident", "title", "receiver", "kind", "result", "reason")
+"""Later versions may describe incidents, statuses, actions and silences in other words. Attempts go on."""
 SEVERITIES = ("warning = ", "")
 """What the lines of the confirming and the failing receiver begin with."""
 
@@ -92,6 +93,12 @@ def _ask_about_silences(get: Callable[[str], Any]) -> dict[str, Any]:
     return {"/api/silences": {"silences": _only(SILENCE_KEYS, get("/api/silences")["silences"])}}
 
 
+def _ask_about_notifications(get: Callable[[str], Any], path: str = "/api/notifications") -> dict[str, Any]:
+    items = get(path)["notifications"]
+    assert {item["result"] for item in items} >= {"sent", "failed"}, (path, items)
+    return {path: {"notifications": _only(NOTIFICATION_KEYS, items)}}
+
+
 def _ask(get: Callable[[str], Any], incidents_path: str, cluster_path: str) -> dict[str, Any]:
     """Return the incidents and the statuses, by path."""
     return {
@@ -107,6 +114,7 @@ def _last_event_ms(daemon: Daemon) -> int:
 def _ask_about_log(daemon: Daemon) -> dict[str, Any]:
     at_ms = _last_event_ms(daemon)
     answers = _ask(lambda path: daemon.get(path)[1], f"/api/incidents?at={at_ms}", f"/api/cluster?to={at_ms}")
+    answers |= _ask_about_notifications(lambda path: daemon.get(path)[1], f"/api/notifications?to={at_ms}")
     return {"at_ms": at_ms, "answers": answers, "silences": _ask_about_silences(lambda path: daemon.get(path)[1])}
 
 
@@ -114,6 +122,7 @@ def _ask_about_archive(daemon: Daemon, directory: Path) -> dict[str, Any]:
     """Return the answers of a daemon that has only the archive in ``directory``."""
     path = "/api/incidents?from=0"
     answers = {path: {"incidents": _facts_of(daemon.get(path)[1]["incidents"])}}
+    answers |= _ask_about_notifications(lambda path: daemon.get(path)[1], "/api/notifications?from=0")
     for part in sorted(directory.glob("*.begin.vizd")):
         api = f"/archive/{part.name.removesuffix('.begin.vizd')}/api"
         answers |= _ask(lambda path: daemon.get(path)[1], f"{api}/incidents", f"{api}/cluster")
@@ -193,9 +202,8 @@ def record_outages(folder: Path) -> dict[str, Any]:
         save_redis(server, folder / "redis-log.aof.gz")
 
         opened = serve_file((folder / "incident.viz").read_bytes())
-        expected["incident_file"] = _ask(opened.json, "/api/incidents", "/api/cluster") | _ask_about_silences(
-            opened.json
-        )
+        expected["incident_file"] = _ask(opened.json, "/api/incidents", "/api/cluster")
+        expected["incident_file"] |= _ask_about_silences(opened.json) | _ask_about_notifications(opened.json)
         archive = directory / "incidents"
         expected["archive"] = _ask_about_archive(start(f"--incident-dir={archive}"), archive)
         archive = beside_redis / "incidents"
