@@ -161,10 +161,13 @@ class StopQuestions(Service):
             return
         counts: dict[Stream, int] = {}
         self._call_later(_IN_FLIGHT_S, self._note_counts, counts, False)
-        self._call_later(_WATCHER_LAG_S, self._note_counts, counts, True)
-        # The first answer suffices if no node is watched or frozen.
-        self._call_later(_WATCHER_LAG_S, self._answer, call_id, counts)
+        self._call_later(_WATCHER_LAG_S, self._answer_first, call_id, counts)
         self._call_later(_LAST_ANSWER_S, self._answer, call_id, counts)
+
+    def _answer_first(self, call_id: str, counts: dict[Stream, int]) -> None:
+        """Give the answer that suffices if no node is watched or frozen."""
+        self._note_counts(counts, of_watchers=True)
+        self._answer(call_id, counts)
 
     def _note_counts(self, counts: dict[Stream, int], of_watchers: bool) -> None:
         """Add the number of messages so far, of either the streams of watchers or the others."""
@@ -174,5 +177,7 @@ class StopQuestions(Service):
                 counts[stream] = stream.messages
 
     def _answer(self, call_id: str, counts: Mapping[Stream, int]) -> None:
-        heard = [stream.known.publisher.node for stream, count in counts.items() if stream.messages > count]
+        streams = list(self._streams().items())
+        # A stream without a count has opened since.
+        heard = [node for node, stream in streams if stream not in counts or stream.messages > counts[stream]]
         self._submit(Heard(call_id, tuple(heard)))

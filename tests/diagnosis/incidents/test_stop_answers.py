@@ -74,6 +74,13 @@ class SimulatedTests(SynchronousTestCase):
         answer = self.ask(1)
         self.assertEqual(answer["reason"], "Node 2 sends no data, and has replicas of shards 0, 1, 2, 3, 4 and 5.")
 
+    def test_a_node_that_connects_during_the_question_is_not_called_silent(self) -> None:
+        self.start()
+        self.parts.membership.crash(2, 21_500)
+        self.simulation.run(20)
+        self.assertNotIn("sends no data", self.ask(1)["reason"])
+        self.assertEqual(self.simulation.folds.cluster.statuses.nodes[2].stream, "talking")
+
     def test_without_nodes_it_is_the_worst_answer_and_a_dead_node_may_be_stopped(self) -> None:
         self.start()
         self.parts.membership.crash(2, 60_000)
