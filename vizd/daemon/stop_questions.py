@@ -4,6 +4,7 @@ A frozen node counts as talking for 5 s, and a script asks just after it has sto
 nodes send after a question counts. All questions that arrive at about the same time share one roll call.
 """
 
+import math
 import secrets
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -32,6 +33,9 @@ _LAST_ANSWER_S = 3.3
 """By then, each stream that lives has had a heartbeat after ``_WATCHER_LAG_S``."""
 _TIMEOUT_S = 3.7
 """The wait for all answers. With ``_GATHERING_S``, a question takes less than 4 s."""
+_SPACING_S = 1.0
+"""The least time between the ends of two roll calls, unless one times out. An answer about a large cluster takes most
+of a tick, so scripts that ask in turn would otherwise delay the dashboards."""
 
 Listener = Callable[[StopAnswers], None]
 
@@ -47,6 +51,7 @@ class _Call:
     start: SampleStart
     timeout: IDelayedCall
     is_stored: bool = False
+    has_reply: bool = False
     heard: set[int] = field(default_factory=set)
 
 
@@ -78,6 +83,8 @@ class StopQuestions(Service):
         self._sampler = Sampler(folds.cluster)
         self._gathered: list[Listener] = []
         self._calls: dict[str, _Call] = {}
+        """The oldest first."""
+        self._answered_s = -math.inf
         self._timers: list[IDelayedCall] = []
 
     def ask(self, listener: Listener) -> None:
@@ -118,10 +125,12 @@ class StopQuestions(Service):
                 if call is not None:
                     call.is_stored = True
             elif call is not None:
+                call.has_reply = True
                 call.heard.update(item.nodes)
-                if self._has_heard_all(call):
-                    call.timeout.cancel()
-                    self._end_call(item.id)
+        if self._calls and self._reactor.seconds() >= self._answered_s + _SPACING_S:
+            complete = [call_id for call_id, call in self._calls.items() if self._has_heard_all(call)]
+            if complete:
+                self._end_call(complete[-1])
 
     # Asking.
 
@@ -134,10 +143,15 @@ class StopQuestions(Service):
 
     def _has_heard_all(self, call: _Call) -> bool:
         statuses = self._folds.cluster.statuses.nodes
-        return all(node in call.heard for node, status in statuses.items() if status.stream == TALKING)
+        talking = (node for node, status in statuses.items() if status.stream == TALKING)
+        return call.has_reply and call.heard.issuperset(talking)
 
     def _end_call(self, call_id: str) -> None:
-        call = self._calls.pop(call_id)
+        """Answer the questions of a roll call, and those of the older ones, for which its events are new too."""
+        call = self._calls[call_id]
+        ids = list(self._calls)
+        ended = [self._calls.pop(each) for each in ids[: ids.index(call_id) + 1]]
+        self._answered_s = self._reactor.seconds()
         doubt = self._doubt()
         if not (doubt or call.is_stored):
             doubt = "The log has not stored the question in time."
@@ -146,8 +160,11 @@ class StopQuestions(Service):
             self._sampler.trim(next(iter(self._calls.values())).start)
         else:
             self._sampler = Sampler(self._folds.cluster)
-        for listener in call.listeners:
-            listener(answers)
+        for each in ended:
+            if each.timeout.active():
+                each.timeout.cancel()
+            for listener in each.listeners:
+                listener(answers)
 
     def _answers(self, sample: Sample | None, doubt: str) -> StopAnswers:
         folds = self._folds

@@ -81,6 +81,20 @@ class SimulatedTests(SynchronousTestCase):
         self.assertNotIn("sends no data", self.ask(1)["reason"])
         self.assertEqual(self.simulation.folds.cluster.statuses.nodes[2].stream, "talking")
 
+    def test_scripts_that_ask_in_turn_share_their_answers_and_get_them_within_4_s(self) -> None:
+        self.start()
+        simulation, questions = self.simulation, SimulatedQuestions(self.simulation)
+        times_ms: list[tuple[int, int]] = []
+        for step in range(40):
+            if step < 20:
+                asked_ms = simulation.now_ms
+                questions.ask([], lambda answer, asked_ms=asked_ms: times_ms.append((asked_ms, answer["at_ms"])))
+            simulation.run(0.25)
+            questions.advance()
+        self.assertEqual(len(times_ms), 20)
+        self.assertLessEqual(len({at_ms for _, at_ms in times_ms}), 6)
+        self.assertTrue(all(2_000 < at_ms - asked_ms <= 4_000 for asked_ms, at_ms in times_ms), times_ms)
+
     def test_without_nodes_it_is_the_worst_answer_and_a_dead_node_may_be_stopped(self) -> None:
         self.start()
         self.parts.membership.crash(2, 60_000)
