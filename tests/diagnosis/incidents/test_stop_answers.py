@@ -197,6 +197,13 @@ class ScriptedStopTests(ScriptedTests):
         self.cluster.wait(60)
         self.assertIn("Node 3 has not caught up", self.answers().about({2})["reason"])
 
+    def test_a_replica_that_has_moved_away_is_not_expected_to_catch_up(self) -> None:
+        self.cluster.start(4)
+        self.cluster.write(12, 1, 2, 4)
+        answer = self.answers().about({2})
+        self.assertEqual(answer["answer"], "no")
+        self.assertIn("A replica of shards 0, 1 and 2 is moving", answer["reason"])
+
     def test_a_shard_that_keeps_electing_has_not_settled(self) -> None:
         self.cluster.send(self.cluster.election(2, 1, 2))
         self.assertEqual(self.answers().about({3})["answer"], "yes")

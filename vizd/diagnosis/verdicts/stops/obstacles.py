@@ -59,6 +59,7 @@ class Obstacle(_Texts, Enum):
     FORGOTTEN = "a forgotten node had a replica of {shards}, which nothing has replaced", "Replace that replica first."
 
     # The shard has not settled.
+    MOVING = "a replica of {shards} is moving, and {node} [lacks|lack] the last writes", "Wait for the end of the move."
     AT_RISK = "the writes of {shards} have stopped, or are at risk", "Resolve the open incident first."
     ELECTING = "the elections of {shards} have not settled", _WAIT
     UNSTEADY = "{node} [has|have] worked on {shards} for less than 10 s", _WAIT

@@ -122,8 +122,9 @@ class StopJudge:
         voters = shard.voters
         others = [node for node in voters.nodes if node not in stopped]
         stopped_voters = stopped & set(voters.nodes)
-        needed = max(voters.size, len(voters.nodes)) // 2 + 1
-        if max(voters.size, len(voters.nodes)) - len(stopped_voters) < needed:
+        size = max(voters.size, len(voters.nodes))
+        needed = size // 2 + 1
+        if size - len(stopped_voters) < needed:
             yield Obstacle.TOO_FEW_REPLICAS, stopped_voters
             return
         if voters.are_hidden:
@@ -162,6 +163,9 @@ class StopJudge:
         was_never_used = status.writes_reason in UNOPENED_REASONS and not unopened_count
         if is_closed or was_never_used or status.writes_reason == "left":
             return None
+        # The replica that has moved away is listed for 15 s more, and never catches up.
+        if len(voters.nodes) > voters.size:
+            obstacles |= {node: Obstacle.MOVING for node in obstacles if obstacles[node] is Obstacle.BEHIND}
         unsettled = None
         if status.at_risk or status.is_stopped:
             unsettled = Obstacle.AT_RISK
