@@ -133,7 +133,7 @@ class SimulatedTests(SynchronousTestCase):
         self.simulation.run(50)
         self.assertEqual(self.ask(1)["answer"], "yes")
         self.assertIn("Read back the keys that were written to shard 0 on node 1", advice_of(self.ask(1)))
-        self.assertEqual(advice_of(self.ask(2)), "")
+        self.assertNotIn("Read back", advice_of(self.ask(2)))
 
 
 class ScriptedStopTests(ScriptedTests):
@@ -203,6 +203,10 @@ class ScriptedStopTests(ScriptedTests):
         answer = self.answers().about({2})
         self.assertEqual(answer["answer"], "no")
         self.assertIn("A replica of shards 0, 1 and 2 is moving", answer["reason"])
+
+    def test_only_a_yes_for_a_running_leader_warns_of_sigint(self) -> None:
+        self.assertIn("SIGINT", advice_of(self.answers().about({1})))
+        self.assertEqual(advice_of(self.answers().about({2})), "")
 
     def test_a_shard_that_keeps_electing_has_not_settled(self) -> None:
         self.cluster.send(self.cluster.election(2, 1, 2))

@@ -24,6 +24,7 @@ _CONFLICT_RULES = ("two-leaders", "term-back")
 _LOSS_RULES = ("writes-lost", "flush-unfinished")
 """They block no restart, which can even restore the writes. But their advice says what to do before it."""
 _MAX_OBSTACLES_WITH_ADVICE = 3
+_SIGINT_WARNING = "After SIGINT, NoriKV can take 30 s to elect another leader. SIGTERM has no such delay."
 
 
 class StopAnswers:
@@ -112,7 +113,8 @@ class StopAnswers:
 
     def _permission(self, nodes: Set[int]) -> StopAnswer:
         leads = sum(self._cluster.statuses.shards_by_leader[node] for node in nodes)
-        if self._judge.have_ended(nodes):
+        have_ended = self._judge.have_ended(nodes)
+        if have_ended:
             template = "the [process|processes] of {node} [has|have] ended"
         else:
             elections = (
@@ -127,6 +129,8 @@ class StopAnswers:
             silenced = {node for silence in silences for node in silence.nodes} - nodes
             warning = "{node} [is|are] silenced, so somebody may be about to stop [it|them]: check that first"
             answer["advice"] = [Advice(text=self._sentence(warning, Blame(silenced)))]
+        if leads and not have_ended:
+            answer["advice"].append(Advice(text=_SIGINT_WARNING))
         return answer
 
 
