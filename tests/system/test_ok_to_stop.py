@@ -171,6 +171,17 @@ class QuestionTests(NodesCase):
             [url] = re.findall(r"http://[\d.:]+", self.line(opened))
             self.vizctl("--url", url, "ok-to-stop", "db-1", status=0 if expected == "yes" else 1)
 
+    def test_it_waits_for_a_node_that_a_daemon_without_its_log_does_not_know_yet(self) -> None:
+        port = reserved_port()
+        command = [VIZCTL, "--url", f"http://127.0.0.1:{port}", "ok-to-stop", "db-1", "--wait=2m"]
+        waiting = Child(command, env=environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.addCleanup(waiting.stdout.close)
+        self.addCleanup(waiting.wait)
+        self.addCleanup(waiting.kill)
+        self.assertIn("UNKNOWN: ", waiting.stdout.readline())
+        self.start_daemon(f"--port={port}")
+        self.assertRegex(waiting.stdout.readline(), "^UNKNOWN: .*'db-1' is not a member")
+
     def test_a_watched_node_that_has_just_frozen_does_not_count(self) -> None:
         servers = [NodeServer(f"db-{number}") for number in (1, 2, 3)]
         for server in servers:

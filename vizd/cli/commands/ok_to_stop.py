@@ -65,7 +65,6 @@ async def _wait_for_yes(options: CommonOptions, nodes: Sequence[str], wait_s: fl
     """
     until_s = time.monotonic() + wait_s
     printed = ""
-    has_had_answer = False
     while True:
         asked_s = time.monotonic()
         try:
@@ -73,12 +72,12 @@ async def _wait_for_yes(options: CommonOptions, nodes: Sequence[str], wait_s: fl
                 answer = await api.ok_to_stop(nodes)
         except DaemonError as error:
             # A daemon that has restarted without its log does not know a node until that has reconnected.
-            may_pass = error.retryable or (has_had_answer and error.code == "not_found")
+            # So an unknown name is final only in the first question.
+            may_pass = error.retryable or (printed and error.code == "not_found")
             if not may_pass or time.monotonic() >= until_s:
                 raise
             reason = f"UNKNOWN: {error}"
         else:
-            has_had_answer = True
             if answer["answer"] == "yes" or not answer["can_become_yes"] or time.monotonic() >= until_s:
                 return answer
             reason = " ".join([_first_line(answer), *(advice["text"] for advice in answer["advice"][:1])])
