@@ -127,6 +127,13 @@ class SimulatedTests(SynchronousTestCase):
         self.assertEqual([silence["nodes"] for silence in answer["silences"]], [[2]])
         self.assertIn("Node 2 is silenced", advice_of(answer))
 
+    def test_a_yes_names_a_silence_of_the_whole_cluster(self) -> None:
+        self.start()
+        self.simulation.submit(BeginSilence(id="all", by="Ana", duration_ms=60_000))
+        answer = self.ask(1)
+        self.assertEqual([silence["id"] for silence in answer["silences"]], ["all"])
+        self.assertIn("The whole cluster is silenced", advice_of(answer))
+
     def test_a_lost_write_blocks_no_restart_and_its_advice_is_repeated(self) -> None:
         self.start()
         self.parts.engines[1, 0].write_counter.lose_write()

@@ -24,6 +24,7 @@ _CONFLICT_RULES = ("two-leaders", "term-back")
 _LOSS_RULES = ("writes-lost", "flush-unfinished")
 """They block no restart, which can even restore the writes. But their advice says what to do before it."""
 _MAX_OBSTACLES_WITH_ADVICE = 3
+_SILENCE_WARNING = "The whole cluster is silenced, so somebody may be about to stop other nodes: check that first."
 _SIGINT_WARNING = "After SIGINT, NoriKV can take 30 s to elect another leader. SIGTERM has no such delay."
 
 
@@ -123,12 +124,14 @@ class StopAnswers:
             template = f"the other replicas work and are a majority without {{node}}, and {elections}"
         answer = _plain("yes", self._sentence(template, Blame(set(nodes))))
         answer["leads"] = leads
-        silences = [silence for silence in self._present.silences if not nodes >= set(silence.nodes)]
+        silences = [each for each in self._present.silences if not each.nodes or set(each.nodes) - nodes]
         answer["silences"] = [self._present.describe_silence(silence) for silence in silences]
-        if silences:
-            silenced = {node for silence in silences for node in silence.nodes} - nodes
+        silenced = {node for silence in silences for node in silence.nodes} - nodes
+        if silenced:
             warning = "{node} [is|are] silenced, so somebody may be about to stop [it|them]: check that first"
             answer["advice"] = [Advice(text=self._sentence(warning, Blame(silenced)))]
+        elif silences:
+            answer["advice"] = [Advice(text=_SILENCE_WARNING)]
         if leads and not have_ended:
             answer["advice"].append(Advice(text=_SIGINT_WARNING))
         return answer
