@@ -243,6 +243,17 @@ class ScriptedStopTests(ScriptedTests):
             answer = self.answers().about_each
             self.assertEqual((answer["answer"], answer["can_become_yes"]), ("no", False))
 
+    def test_many_shards_are_checked_in_slices_between_which_a_node_may_be_forgotten(self) -> None:
+        self.cluster = ScriptedCluster(shards=300, leaders=[1])
+        self.cluster.wait(35)
+        answers = self.answers()
+        self.assertTrue(answers.check_some_shards(set()))
+        self.cluster.close(3)
+        self.cluster.forget(3)
+        self.assertEqual([answers.check_some_shards(set()) for _ in range(2)], [True, False])
+        self.assertEqual(answers.about({3})["answer"], "unknown")
+        self.assertEqual([each["node"] for each in answers.about_each["nodes"]], [1, 2])
+
     def test_100_nodes_with_1024_shards(self) -> None:
         self.cluster = ScriptedCluster(nodes=100, shards=1_024, has_storage=False)
         for node in self.cluster.nodes:

@@ -29,7 +29,7 @@ _SIGINT_WARNING = "After SIGINT, NoriKV can take 30 s to elect another leader. S
 
 
 class StopAnswers:
-    """The answers about one instant. Use it before the folds process another window."""
+    """The answers about one instant. Use it at once: each shard is checked only the first time."""
 
     def __init__(
         self, cluster: Cluster, findings: Iterable[Finding], present: Present, sample: Sample | None, doubt: str = ""
@@ -52,6 +52,10 @@ class StopAnswers:
             impaired = {problem.node for problem in of_storage if problem.rule not in _LOSS_RULES}
             checks = StatusChecks(cluster, {node for node in impaired if node is not None})
         self._judge = StopJudge(cluster, checks)
+
+    def check_some_shards(self, nodes: Set[int]) -> bool:
+        """Do a slice of the work for some members, or else for all. Return whether more is left."""
+        return not self._doubt and self._judge.check_some_shards(nodes or self._cluster.statuses.nodes.keys())
 
     def about(self, nodes: Set[int]) -> OkToStop:
         """Return whether some members may be stopped together."""

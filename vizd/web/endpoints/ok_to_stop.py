@@ -1,7 +1,8 @@
 """The endpoint that says whether nodes may be stopped now."""
 
-from typing import Any
+from collections.abc import Iterator
 
+import msgspec
 from twisted.internet.defer import Deferred
 from twisted.web.server import NOT_DONE_YET, Request
 
@@ -15,10 +16,11 @@ from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array
 from vizd.web.admission import Refused
-from vizd.web.api_endpoint import BUSY_RETRY_S, ApiEndpoint
-from vizd.web.base_endpoint import send_json
+from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint
 from vizd.web.parts import DaemonParts
 from vizd.web.query import InvalidParameter
+from vizd.web.responses import PacedResponse, write_slices
+from vizd.web.scheduling import Urgency
 
 __all__ = ["OkToStopEndpoint"]
 
@@ -48,7 +50,13 @@ _NODES = Parameter(
 )
 
 
-class OkToStopEndpoint(ApiEndpoint[DaemonParts]):
+def _slices(answers: StopAnswers, nodes: set[int]) -> Iterator[bytes]:
+    while answers.check_some_shards(nodes):
+        yield b""
+    yield msgspec.json.encode(answers.about(nodes) if nodes else answers.about_each)
+
+
+class OkToStopEndpoint(PacedEndpoint[DaemonParts]):
     """Answers when the nodes have had the time to send something. ``docs/reference/ok-to-stop.md`` has the rules."""
 
     is_costly = False
@@ -70,19 +78,22 @@ class OkToStopEndpoint(ApiEndpoint[DaemonParts]):
         nodes = self._find_nodes(self.query(request)[_NODES])
         if self._waiting_count >= MAX_WAITING:
             raise Refused(503, "busy", f"{MAX_WAITING} such questions wait for their answers", BUSY_RETRY_S)
-        self._waiting_count += 1
-        # This fires when the client disconnects. Nothing may be written after that.
-        closed: Deferred[Any] = request.notifyFinish().addErrback(lambda _: None)
-
-        def send_answer(answers: StopAnswers) -> None:
-            self._waiting_count -= 1
-            if not closed.called:
-                answer = answers.about(nodes) if nodes else answers.about_each
-                request.write(send_json(request, 200, answer))
-                request.finish()
-
-        self.parts.ask_about_stops(send_answer)
+        if self.start_response(request):
+            self.run_response(request, self._write_answer(request, nodes))
         return NOT_DONE_YET
+
+    async def _write_answer(self, request: Request, nodes: set[int]) -> None:
+        paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
+        answered = Deferred[StopAnswers]()
+
+        def end_wait(answers: StopAnswers) -> None:
+            # A question counts until now, even if its client has disconnected.
+            self._waiting_count -= 1
+            answered.callback(answers)
+
+        self._waiting_count += 1
+        self.parts.ask_about_stops(end_wait)
+        await write_slices(paced, _slices(await answered, nodes))
 
     def _find_nodes(self, names: list[str]) -> set[int]:
         """:raises Refused: a name matches no member, or several."""

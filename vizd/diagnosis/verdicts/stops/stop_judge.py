@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Set
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import combinations
+from itertools import combinations, islice
 from typing import NamedTuple
 
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -13,6 +13,9 @@ from vizd.diagnosis.verdicts.stops.obstacles import FAULTS, Obstacle
 from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks, StatusChecks, Voters
 
 __all__ = ["Blame", "StopJudge", "is_safe_to_end", "unopened_replicas"]
+
+_SHARDS_PER_SLICE = 128
+"""Their checks take about 3 ms."""
 
 
 @dataclass(slots=True)
@@ -51,6 +54,13 @@ class StopJudge:
     def shards_of(self, nodes: Set[int]) -> set[int]:
         """Return the shards of which one of these nodes is a replica."""
         return set().union(*map(self._shards_of_node, nodes))
+
+    def check_some_shards(self, nodes: Set[int]) -> bool:
+        """Do a slice of the work of ``judge`` in advance. Return whether more is left."""
+        unchecked = self.shards_of(nodes) - self._checked.keys()
+        for number in islice(unchecked, _SHARDS_PER_SLICE):
+            self._check_shard(number)
+        return len(unchecked) > _SHARDS_PER_SLICE
 
     def unopened_by(self, node: int) -> list[int]:
         """Return the shards that keep other nodes from being stopped, because this one has not opened them again."""
