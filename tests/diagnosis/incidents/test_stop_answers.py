@@ -211,6 +211,17 @@ class ScriptedStopTests(ScriptedTests):
         self.assertEqual(answer["answer"], "no")
         self.assertIn("A replica of shards 0, 1 and 2 is moving", answer["reason"])
 
+    def test_a_replica_that_moves_away_and_back_has_not_replaced_one_that_is_frozen(self) -> None:
+        self.cluster.start(4)
+        self.cluster.fall_silent(3)
+        self.cluster.write(1, 1, 2)
+        self.cluster.write(13, 1, 4)
+        self.cluster.write(1, 1, 2, 4)
+        self.assertEqual(self.cluster.folds.cluster.statuses.shards[0].replicas, (1, 2, 4))
+        self.assertEqual(self.answers([1, 2], [1, 2]).about({2})["answer"], "unknown")
+        self.cluster.write(10, 1, 2, 4)
+        self.assertEqual(self.answers().about({2})["answer"], "yes")
+
     def test_only_a_yes_for_a_running_leader_warns_of_sigint(self) -> None:
         self.assertIn("SIGINT", advice_of(self.answers().about({1})))
         self.assertEqual(advice_of(self.answers().about({2})), "")

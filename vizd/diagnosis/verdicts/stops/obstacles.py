@@ -69,6 +69,7 @@ class Obstacle(_Texts, Enum):
     OVERLOADED = "the daemon is overloaded, so the events of {node} may be old", _WAIT
     RECONNECTING = "{node} [has|have] not reconnected to the daemon yet", _WAIT
     JUST_CONNECTED = "{node} [has|have] only just connected, and may not have reported all [its|their] shards", _WAIT
+    JUST_OPENED = "{node} [has|have] only just opened {shards}, and a node that is away may still have a replica", _WAIT
     NEVER_SEEN = (
         "{node} [has|have] never sent data, so [its|their] shards are not known",
         "Let {node} publish, or add [it|them] to --watch.",

@@ -24,6 +24,9 @@ STEADY_MS = 10_000
 """A replica that has recovered counts as reliable after this time. A fault that flaps returns sooner."""
 _FOLLOWING_MS = 3_000
 """A follower reports a write within this time of its leader."""
+_REPLACING_MS = 25_000
+"""A replica that moves back within 15 s seems to have replaced one on a node that is away. By this time, its fsyncs
+show that it has gone."""
 _MAX_CATCHING_UP_MS = 600_000
 """For this time after its return, a replica that writes much more than its leader is catching up. Later, such a
 difference is taken to be usual for it."""
@@ -125,6 +128,7 @@ class EvidenceChecks(StatusChecks):
         self._members = cluster.members
         self._shards = cluster.shards
         self._sample = sample
+        self._away = set(filter(cluster.members.is_away, cluster.statuses.nodes))
 
     def voters(self, number: int) -> Voters:
         replicas = self._shards.quorums.replicas_of(self._shards.evidence[number])
@@ -204,9 +208,12 @@ class EvidenceChecks(StatusChecks):
             return Obstacle.NOT_STORING
         if self._is_behind(number, shard, node):
             return Obstacle.BEHIND
-        if of_node is None and self._now_ms - replica.first_s * 1_000 < STEADY_MS:
+        open_ms = self._now_ms - replica.first_s * 1_000
+        if of_node is not None or open_ms >= _REPLACING_MS:
+            return of_node
+        if open_ms < STEADY_MS:
             return Obstacle.UNSTEADY
-        return of_node
+        return None if self._away <= shard.group.replicas.keys() else Obstacle.JUST_OPENED
 
     def _has_voted(self, shard: Shard, node: int) -> bool:
         """Return whether an election shows that a replica is open, although it has not reported the shard."""
