@@ -44,13 +44,12 @@ Listener = Callable[[StopAnswers], None]
 class _Call:
     """A roll call of this daemon.
 
-    :ivar is_stored: the log has it, so all daemons of the log answer.
+    :ivar has_reply: the log has stored it, and the answer of a daemon.
     """
 
     listeners: list[Listener]
     start: SampleStart
     timeout: IDelayedCall
-    is_stored: bool = False
     has_reply: bool = False
     heard: set[int] = field(default_factory=set)
 
@@ -119,12 +118,9 @@ class StopQuestions(Service):
         if self._calls:
             self._sampler.fold(window)
         for item in window.roll_calls:
-            call = self._calls.get(item.id)
             if isinstance(item, RollCall):
                 self._begin_answer(item.id)
-                if call is not None:
-                    call.is_stored = True
-            elif call is not None:
+            elif call := self._calls.get(item.id):
                 call.has_reply = True
                 call.heard.update(item.nodes)
         if self._calls and self._reactor.seconds() >= self._answered_s + _SPACING_S:
@@ -153,7 +149,7 @@ class StopQuestions(Service):
         ended = [self._calls.pop(each) for each in ids[: ids.index(call_id) + 1]]
         self._answered_s = self._reactor.seconds()
         doubt = self._doubt()
-        if not (doubt or call.is_stored):
+        if not (doubt or call.has_reply):
             doubt = "The log has not stored the question in time."
         answers = self._answers(self._sampler.end(call.start, call.heard), doubt)
         if self._calls:

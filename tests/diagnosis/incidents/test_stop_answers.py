@@ -95,6 +95,16 @@ class SimulatedTests(SynchronousTestCase):
         self.assertLessEqual(len({at_ms for _, at_ms in times_ms}), 6)
         self.assertTrue(all(2_000 < at_ms - asked_ms <= 4_000 for asked_ms, at_ms in times_ms), times_ms)
 
+    def test_no_node_is_called_silent_if_the_log_stores_no_reply_in_time(self) -> None:
+        self.start()
+        questions = SimulatedQuestions(self.simulation)
+        answers: list[OkToStop] = []
+        questions.ask([1], answers.append)
+        for step in range(18):
+            (self.simulation.run if step < 4 else self.simulation.stand_still)(0.25)
+            questions.advance()
+        self.assertEqual([answer["answer"] for answer in answers], ["unknown"])
+
     def test_without_nodes_it_is_the_worst_answer_and_a_dead_node_may_be_stopped(self) -> None:
         self.start()
         self.parts.membership.crash(2, 60_000)
