@@ -161,7 +161,7 @@ class LossTests(SynchronousTestCase):
 
     def test_the_page_has_to_say_that_writes_may_be_lost(self) -> None:
         page = ring(175, "Node 2 sends no data.", f"1 more:\nCRITICAL: {self.TITLE}")
-        self.assertEqual(broken(story_of(self.LOST_WRITE), page, losses=[self.LOSS]), {LOST})
+        self.assertEqual(broken(story_of(self.LOST_WRITE), page, losses=[self.LOSS]), {LOST, NEEDLESS})
 
     def test_only_a_fault_of_its_engine_delays_or_hides_a_loss(self) -> None:
         for other, due_s in [

@@ -34,6 +34,7 @@ _TOPICS_OF_UNKNOWN = {
 _BLOCKING = (Kind.FREEZE, Kind.HANGING_DISK, Kind.PARTITION)
 _STEP_S = 0.5
 _CERTAIN_STOP = re.compile(r"\d shards? takes? no writes")
+_LOSS_TITLE = re.compile(r"flush|never ended", re.IGNORECASE)
 _AT_RISK = re.compile(r"probably take|may fail")
 
 
@@ -58,12 +59,14 @@ class _Reason(NamedTuple):
     :ivar nodes: a silence for these covers it; empty: only one for the cluster does.
     :ivar doubt: the exception that allows it; ``None``: it is a real fault.
     :ivar within_s: its time to page.
+    :ivar is_loss: it explains only a ring that speaks of a loss.
     """
 
     span: Span
     nodes: frozenset[int] = frozenset()
     doubt: Doubt | None = None
     within_s: float = PAGE_S
+    is_loss: bool = False
 
 
 _Cause = list[_Reason]
@@ -74,11 +77,14 @@ def explain_rings(story: Story, outcome: Outcome, duties: list[Duty]) -> Iterato
     """Yield each ring with its excuse or its blame; with ``None`` if a fault or a worsening is its reason."""
     causes = _causes(story, outcome)
     for index, ring in enumerate(outcome.rings):
-        current = [cause for cause in causes if any(_is_current(story, each, ring.at_s) for each in cause)]
+        fitting = [cause for cause in causes if ABOUT_LOSS.search(ring.told.text) or not cause[0].is_loss]
+        current = [cause for cause in fitting if any(_is_current(story, each, ring.at_s) for each in cause)]
         unsilenced = [cause for cause in current if any(_may_ring(story, each, ring.at_s) for each in cause)]
         earlier = outcome.rings[:index]
         if unsilenced:
-            cause = min(unsilenced, key=lambda cause: max(each.span.to_s for each in cause))
+            # The title says what is new.
+            losses = [cause for cause in unsilenced if cause[0].is_loss and _LOSS_TITLE.search(ring.told.title)]
+            cause = min(losses or unsilenced, key=lambda cause: max(each.span.to_s for each in cause))
             causes.remove(cause)
             is_doubtful = all(reason.doubt for each in unsilenced for reason in each)
             yield ring, cause[0].doubt if is_doubtful else None
@@ -222,13 +228,13 @@ def _is_only_silenced_by_node(story: Story, fault: Fault) -> bool:
 def _reasons_of(story: Story, fault: Fault) -> _Cause:
     """Return why a fault may ring by itself, without an outage."""
     if fault.kind in OF_LOSS:
-        return [_Reason(Span(fault.at_s, math.inf))]
+        return [_Reason(Span(fault.at_s, math.inf), is_loss=True)]
     if fault.kind is Kind.SLOW_FLUSHES:
         # If its node ends or is frozen meanwhile, nothing shows that a flush would have finished.
         others = (other for other in story.faults if other.span.overlaps(*fault.span))
         is_cut_short = any(other.spans_without_process(node) for other in others for node in fault.nodes)
         to_s = math.inf if is_cut_short else fault.span.to_s + 2 * _TOGETHER_S
-        return [_Reason(Span(fault.at_s + _MIN_FLUSH_S, to_s), doubt=Doubt.POSSIBLE_LOSS)]
+        return [_Reason(Span(fault.at_s + _MIN_FLUSH_S, to_s), doubt=Doubt.POSSIBLE_LOSS, is_loss=True)]
     # Only Swim tells a leave from a crash.
     is_orderly = fault.kind is Kind.LEAVE and story.has_swim and story.has_daemon(fault.at_s - 5, fault.at_s + 1)
     if is_orderly or fault.kind in (Kind.SLOW_DISK, Kind.PARTITION, Kind.BRIEF_TWIN):

@@ -1,7 +1,7 @@
 """Finds the alerts that stay open after the last repair."""
 
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import pairwise, product
 
 from tests.support.stories.outcome import Outcome, Ring
 from tests.support.stories.reading import ABOUT_LOSS
@@ -32,18 +32,19 @@ def find_open_alerts(outcome: Outcome, at_s: float) -> Iterator[Ring]:
 def _loop_wait_s(story: Story) -> float:
     """Return for how long a further crash of a node that has restarted again and again is to be expected."""
     intervals_s = []
-    for node in range(1, story.nodes + 1):
-        starts_s = sorted(_starts_s(story, node))
+    # A twin that the daemon has fenced never gets the number.
+    for node, with_twins in product(range(1, story.nodes + 1), (True, False)):
+        starts_s = sorted(_starts_s(story, node, with_twins=with_twins))
         if len(starts_s) >= _LOOP_RESTARTS:
             intervals_s += [later - earlier for earlier, later in pairwise(starts_s)]
     return min(2 * max(intervals_s, default=0), _MAX_LOOP_WAIT_S)
 
 
-def _starts_s(story: Story, node: int) -> Iterator[float]:
+def _starts_s(story: Story, node: int, *, with_twins: bool) -> Iterator[float]:
     """Yield when a new process connects with the number of a node."""
     for fault in story.faults:
         absences = fault.spans_without_process(node)
         yield from (span.to_s for span in absences)
         yield from (span.from_s for span in fault.spans_in_start(node))
-        if fault.kind in OF_TWIN and absences:
+        if with_twins and fault.kind in OF_TWIN and absences:
             yield absences[-1].from_s
