@@ -28,15 +28,10 @@ SETTINGS = """
 include-path-regex = "^/api/(history|cluster|timeline|coverage|incidents|availability|storage(/.+)?)$"
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "503"]
 
+# These name an incident or nodes, which may be unknown.
 [[operations]]
-include-path = "/api/notifications"
+include-path = ["/api/notifications", "/api/ok-to-stop"]
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "404", "503"]
-
-# This also names a list of nodes, none of which may be empty.
-[[operations]]
-include-path = "/api/ok-to-stop"
-checks.positive_data_acceptance.expected-statuses = ["200", "400", "404", "503"]
-warnings = false
 
 [[operations]]
 include-path = "/api/export"

@@ -25,7 +25,10 @@ _LOSS_RULES = ("writes-lost", "flush-unfinished")
 """They block no restart, which can even restore the writes. But their advice says what to do before it."""
 _MAX_OBSTACLES_WITH_ADVICE = 3
 _SILENCE_WARNING = "The whole cluster is silenced, so somebody may be about to stop other nodes: check that first."
-_SIGINT_WARNING = "After SIGINT, NoriKV can take 30 s to elect another leader. SIGTERM has no such delay."
+_SIGINT_WARNING = (
+    "After SIGINT, NoriKV can take 30 s to elect another leader."
+    " SIGTERM has no such delay, but pages unless the node is silenced."
+)
 
 
 class StopAnswers:
