@@ -32,6 +32,11 @@ class BoundTests(SynchronousTestCase):
         faults = Fault(Kind.PARTITION, 10, {3: 55}), Fault(Kind.STALL, 15, {2: 50}, amount=1)
         self.assertIn("may have failed", self.last_text(Story(1, 3, faults)))
 
+    def test_nor_do_they_while_the_third_one_is_down_without_swim(self) -> None:
+        faults = Fault(Kind.CRASH, 45, {2: 84, 3: 125.5}), Fault(Kind.STALL, 69, {2: 160}, amount=1)
+        story = Story(6113, 6, faults, downtimes=(Span(101, 104),), has_swim=False)
+        self.assertIn("may have failed", self.last_text(story))
+
     def test_the_backlog_after_a_short_stall_is_no_second_outage(self) -> None:
         self.assertNotIn("times", self.last_text(Story(1, 3, (Fault(Kind.STALL, 15.5, {2: 26}),))))
 

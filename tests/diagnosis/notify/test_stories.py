@@ -235,6 +235,10 @@ class OneFaultTests(StoryCase):
         faults = Fault(Kind.HANGING_DISK, 15, {3: 62}), Fault(Kind.STALL, 17.5, {3: 62})
         self.check(Story(5094, 3, faults, downtimes=(Span(10, 20),)))
 
+    def test_a_full_disk_that_stops_a_shard_beside_a_stall_rings_once(self) -> None:
+        faults = Fault(Kind.STALL, 45, {5: 90}, amount=1), Fault(Kind.FULL_DISK, 79, {3: 90})
+        self.assertEqual(len(self.rings(Story(6143, 5, faults))), 2)
+
     def test_a_page_names_a_node_that_an_ending_incident_has_reported_before(self) -> None:
         self.check(draw_story(5193))
 

@@ -253,10 +253,13 @@ def _current_problems(lasting: Sequence[Problem]) -> tuple[Outline, ...]:
 
 def _failed_disks(cluster: Cluster, affected: AffectedShards, lasting: Sequence[Problem]) -> tuple[Outline, ...]:
     """Return the disks that can explain why shards or engines have stopped."""
-    stalled = shards_of(problem for problem in lasting if problem.rule_class.stops_engine)
-    troubled = {*affected.stopped, *affected.at_risk, *stalled}
-    causes = (each for each in failed_disks(cluster) if troubled & cluster.shards.affected_by(nodes_of([each])))
-    return tuple(map(_outline, causes))
+    stalled_nodes = nodes_of(problem for problem in lasting if problem.rule_class.stops_engine)
+    troubled = {*affected.stopped, *affected.at_risk}
+
+    def is_cause(disk: Problem) -> bool:
+        return disk.node in stalled_nodes or bool(troubled & cluster.shards.affected_by(nodes_of([disk])))
+
+    return tuple(map(_outline, filter(is_cause, failed_disks(cluster))))
 
 
 def _worst_problem(record: Record) -> Outline | None:

@@ -151,10 +151,11 @@ class Groups:
                     index.add_absence(record, absence)
 
     def _sharing_outage(self, problem: Problem) -> list[Record]:
-        """Return the incident about an absent node, if shards stop because the storage of another one fails, too."""
+        """Return the incident about a failed replica, if shards stop because the storage of another one fails, too."""
         if problem.node is None or not problem.is_failure_of_storage:
             return []
-        record = self._record_about_absence_of(self._peers_in_outage(problem.node))
+        peers = self._peers_in_outage(problem.node)
+        record = self._record_about_absence_of(peers) or self._record_about_storage_of(peers)
         return [record] if record else []
 
     def _note_lasting(self, record: Record, problems: Iterable[Problem]) -> None:

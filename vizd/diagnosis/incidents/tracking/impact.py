@@ -180,10 +180,22 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         has_failed_writes=record.has_failed_writes,
         may_have_failed_writes=any(rule.traits.fails_writes or rule.traits.fails_some_writes for rule in rules),
         is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
-        stops=max(len(record.outages), record.most_stops),
+        stops=_count_stops(record),
         is_upper_limit=any(problem.traits.is_outage and problem.is_end_unknown for problem in record.problems),
         is_recovery_unknown=is_counting and record.stopped_ms is None and record.at_risk_ms is None,
     )
+
+
+def _count_stops(record: Record) -> int:
+    """Return how often shards have stopped at least."""
+    count = max(len(record.outages), record.most_stops)
+    if not any(RULES_BY_NAME[name].stops_engine for name in record.rules):
+        return count
+    # Until a stall has a finding, its few writes look like a recovery. The whole outage is dated back over that time.
+    whole = record.time_in_outage
+    running = [] if whole.running_since_ms is None else [(whole.running_since_ms, None)]
+    separate = join_spans([*whole.counted, *running])
+    return min(count, len(separate) or count)
 
 
 def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> Iterator[str]:

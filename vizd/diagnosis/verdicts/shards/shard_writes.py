@@ -210,8 +210,10 @@ class WritesJudge:
         """Return whether a shard has no majority without its engines that stall. A few writes still end in a stall."""
         if not shard.stalled:
             return False
-        cut_off = {node for node in quorum.voters if self._members.has_report_between(node, leader)}
-        idle = cut_off - writing_replicas(shard, self._time)
+        members = self._members
+        # A leader that has restarted has no reports yet.
+        cut_off = {node for node in quorum.voters if members.has_report_between(node, leader) or self._cut_off_ms(node)}
+        idle = (cut_off | members.absent.probably_down) - writing_replicas(shard, self._time)
         return not quorum.is_majority(set(filter(self._may_work, quorum.voters)) - idle - shard.stalled)
 
     def _may_work(self, node: int) -> bool:
