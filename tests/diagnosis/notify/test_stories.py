@@ -239,6 +239,11 @@ class OneFaultTests(StoryCase):
         faults = Fault(Kind.STALL, 45, {5: 90}, amount=1), Fault(Kind.FULL_DISK, 79, {3: 90})
         self.assertEqual(len(self.rings(Story(6143, 5, faults))), 2)
 
+    def test_the_page_about_an_outage_names_the_twin_that_has_caused_it(self) -> None:
+        faults = Fault(Kind.TWIN, 10, {2: 60}, has_other_name=True), Fault(Kind.CRASH, 15, {1: 60})
+        _, second = self.rings(story_of(*faults))
+        self.assertIn("node-2t has taken its number", second)
+
     def test_a_page_names_a_node_that_an_ending_incident_has_reported_before(self) -> None:
         self.check(draw_story(5193))
 

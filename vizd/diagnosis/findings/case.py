@@ -50,6 +50,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
     :ivar recurrence: the spells of the condition, if the times of its rule add up.
     :ivar is_paused: the daemon has interrupted a stream that it rests on.
+    :ivar is_urgent: its finding opens without the usual wait.
     """
 
     key: str
@@ -71,6 +72,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     values: dict[str, str] = {}
     recurrence: Recurrence | None = None
     is_paused: bool = False
+    is_urgent: bool = False
 
     @property
     def finding_id(self) -> str | None:

@@ -232,6 +232,13 @@ class Cases:
             case.since_ms = min(case.since_ms, since_ms)
             self._changed[case.key] = case
 
+    def skip_wait(self, subject: Mapping[str, Any]) -> None:
+        """If the case of a subject is pending, open its finding at the end of this window."""
+        case = self.get(subject)
+        if case is not None and not self.is_problem(subject):
+            case.is_urgent = True
+            self._changed[case.key] = case
+
     def end_condition(self, subject: Mapping[str, Any], *, at_ms: int | None = None) -> None:
         """Report that the subject has recovered: the condition does not hold since ``at_ms``, by default now."""
         # This is hot, and most rules have no cases most of the time.
@@ -445,7 +452,7 @@ class Cases:
             opens_ms = case.since_ms + self._opens_after_ms
         else:
             opens_ms = case.recurrence.covers_at_ms(self._opens_after_ms)
-        if now_ms >= opens_ms:
+        if now_ms >= opens_ms or case.is_urgent:
             self._open_finding(case, now_ms)
         else:
             self._schedule_check(case, opens_ms)

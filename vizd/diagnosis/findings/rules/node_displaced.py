@@ -42,8 +42,8 @@ class NodeDisplaced(Rule):
     )
     opens_when = (
         "A process was refused while a node still sent data. The node then ended without a leave, and that process has"
-        " had its number for `after_s`. If both have the same name, it must have been refused for 10 s, and the other"
-        " members must have confirmed the death."
+        " had its number for `after_s`, or a shard of the node has stopped or is at risk. If both have the same name,"
+        " it must have been refused for 10 s, and the other members must have confirmed the death."
     )
     closes_when = (
         "The node is [back](verdicts.md#when-a-node-is-back), a further name replaces it, or an operator forgets it by"
@@ -81,6 +81,10 @@ class NodeDisplaced(Rule):
             self._report_twin(node)
         else:
             self.cases.end_condition({"node": node})
+            return
+        # The page about the outage has to name its cause. Otherwise this finding would ring a second time.
+        if self.cluster.shards.find_troubled([node]):
+            self.cases.skip_wait({"node": node})
 
     def _may_be_starting(self, node: int) -> bool:
         """Return whether a twin may be a new process that still starts, while nothing speaks against the node."""

@@ -132,7 +132,11 @@ class Groups:
         for problem in problems:
             suspects.complete(problem)
             absences = suspects.absences_of(problem)
-            fitting = index.incidents_for(problem, absences) or self._sharing_outage(problem)
+            fitting = index.incidents_for(problem, absences)
+            # A displaced node usually has an incident already: the warning about its two processes.
+            if not fitting or problem.traits.is_displacement:
+                related = {*fitting, *self._sharing_outage(problem)}
+                fitting = [record for record in self.records.values() if record in related]
             if fitting:
                 record = self._merge(fitting)
             else:
@@ -151,8 +155,8 @@ class Groups:
                     index.add_absence(record, absence)
 
     def _sharing_outage(self, problem: Problem) -> list[Record]:
-        """Return the incident about a failed replica, if shards stop because the storage of another one fails, too."""
-        if problem.node is None or not problem.is_failure_of_storage:
+        """Return the incident about a failed replica, if shards stop because another one fails while it sends data."""
+        if problem.node is None or not (problem.is_failure_of_storage or problem.traits.is_displacement):
             return []
         peers = self._peers_in_outage(problem.node)
         record = self._record_about_absence_of(peers) or self._record_about_storage_of(peers)
