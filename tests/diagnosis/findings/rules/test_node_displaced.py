@@ -85,6 +85,15 @@ class NodeDisplacedTests(ScriptedTests):
         self.cluster.wait(12)
         self.assertTrue(self.is_open())
 
+    def test_a_short_stop_in_a_deploy_does_not_end_the_wait(self) -> None:
+        self.cluster.replace_leader(1, 3)
+        self.refuse()
+        self.cluster.wait(2)
+        self.cluster.close(3)
+        self.take_over(wait_s=9)
+        self.assertEqual(self.cluster.reasons(), {"no-leader": 12})
+        self.assertFalse(self.is_open())
+
     def test_a_silence_accepts_nothing(self) -> None:
         self.cluster.send(marks=[SilenceRequest(60_000, (3,)).to_mark()])
         self.displace()

@@ -42,8 +42,8 @@ class NodeDisplaced(Rule):
     )
     opens_when = (
         "A process was refused while a node still sent data. The node then ended without a leave, and that process has"
-        " had its number for `after_s`, or a shard of the node has stopped or is at risk. If both have the same name,"
-        " it must have been refused for 10 s, and the other members must have confirmed the death."
+        " had its number for `after_s`, or a shard of the node has stopped while a further replica is away. If both"
+        " have the same name, it must have been refused for 10 s, and the other members must have confirmed the death."
     )
     closes_when = (
         "The node is [back](verdicts.md#when-a-node-is-back), a further name replaces it, or an operator forgets it by"
@@ -83,8 +83,14 @@ class NodeDisplaced(Rule):
             self.cases.end_condition({"node": node})
             return
         # The page about the outage has to name its cause. Otherwise this finding would ring a second time.
-        if self.cluster.shards.find_troubled([node]):
+        if self._shares_outage(node):
             self.cases.skip_wait({"node": node})
+
+    def _shares_outage(self, node: int) -> bool:
+        """Return whether a shard of a node is in trouble while a further replica is away. A deploy stops only one."""
+        troubled = self.cluster.shards.find_troubled([node])
+        replicas = {replica for shard in troubled for replica in self.cluster.statuses.shards[shard].replicas}
+        return any(map(self.cluster.members.is_away, replicas - {node}))
 
     def _may_be_starting(self, node: int) -> bool:
         """Return whether a twin may be a new process that still starts, while nothing speaks against the node."""
