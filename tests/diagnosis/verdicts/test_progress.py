@@ -390,3 +390,22 @@ class RecordedTests(SynchronousTestCase):
 
     def test_a_replica_that_does_not_catch_up_is_an_outage(self) -> None:
         self.assertEqual(played("blocked/rolling-restart").score.errors, [])
+
+
+class LostLeaderTests(SynchronousTestCase):
+    """Without Swim, node 1 goes away. It leads shard 0, whose writes end, and no election follows."""
+
+    def setUp(self) -> None:
+        self.cluster = NotifiedCluster(shards=2, leaders=[1, 2], has_swim=False)
+        self.cluster.apply(35, 1, 2, 3)
+        self.cluster.close(1)
+
+    def test_the_shard_is_at_risk_if_the_clients_write_to_another_one(self) -> None:
+        for _ in range(8):
+            self.cluster.send(self.cluster.applied(2, shard=1), self.cluster.applied(3, shard=1))
+            self.cluster.wait(0.95)
+        self.assertEqual(self.cluster.statuses.shards_at_risk, {0})
+
+    def test_otherwise_the_clients_may_have_stopped(self) -> None:
+        self.cluster.wait(8)
+        self.assertEqual(self.cluster.statuses.shards_at_risk, set())

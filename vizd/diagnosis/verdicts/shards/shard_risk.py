@@ -106,10 +106,13 @@ class RiskJudge:
         if abs(applied_ms - away_ms) > APPLYING_MS:
             return False
         observed_ms = min(self._members[node].observed_ms(self._time, applied_ms) for node in followers)
-        if observed_ms < progress.longest_pause_ms:
+        # The writes of other shards cause no verdict about this one.
+        if observed_ms < progress.longest_pause_ms + 2 * APPLYING_MS:
             shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
-            return False
-        return True
+        # Without one of these signs, the leader may only have lost its connection to the daemon as the clients stopped.
+        has_lost_leader = shard.leadership.winner is None or shard.leadership.voted_ms >= away_ms
+        have_others_written = any(self._members[node].written_ms > away_ms + APPLYING_MS for node in followers)
+        return observed_ms >= progress.longest_pause_ms and (has_lost_leader or have_others_written)
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether the replicas that have probably failed leave a shard without a majority.
