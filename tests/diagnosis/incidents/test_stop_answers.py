@@ -171,6 +171,13 @@ class ScriptedStopTests(ScriptedTests):
         sample = sampler.end(start, heard=set(self.cluster.talking()))
         return StopAnswers(folds.cluster, folds.insight.open_findings(), Present(folds.silences, folds.cluster), sample)
 
+    def test_an_answer_in_slices_has_the_time_at_which_its_checks_began(self) -> None:
+        answers = self.answers()
+        began_ms = self.cluster.folds.cluster.time.now_ms
+        answers.check_some_shards({1})
+        self.cluster.close(2)
+        self.assertEqual((answers.about({1})["at_ms"], answers.about_each["at_ms"]), (began_ms, began_ms))
+
     def restart_node_3(self) -> None:
         self.cluster.close(3)
         self.cluster.start(3)

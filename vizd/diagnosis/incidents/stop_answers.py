@@ -43,6 +43,8 @@ class StopAnswers:
         :param doubt: a sentence, if the daemon can't tell anything.
         """
         self._cluster = cluster
+        self._at_ms = cluster.time.now_ms
+        """The checks can take several windows, and do not see what changes in these."""
         self._labels = cluster.members.labels
         self._present = present
         self._doubt = doubt
@@ -62,7 +64,7 @@ class StopAnswers:
 
     def about(self, nodes: Set[int]) -> OkToStop:
         """Return whether some members may be stopped together."""
-        return cast(OkToStop, {**self._answer(nodes), "at_ms": self._cluster.time.now_ms})
+        return cast(OkToStop, {**self._answer(nodes), "at_ms": self._at_ms})
 
     @cached_property
     def about_each(self) -> OkToStop:
@@ -71,7 +73,7 @@ class StopAnswers:
         of_nodes: list[NodeStopAnswer] = [
             {"node": node, "label": self._labels[node], **answer} for node, answer in answers.items()
         ]
-        return {**self._worst(answers), "at_ms": self._cluster.time.now_ms, "nodes": of_nodes}
+        return {**self._worst(answers), "at_ms": self._at_ms, "nodes": of_nodes}
 
     def _worst(self, answers: Mapping[int, StopAnswer]) -> StopAnswer:
         if not answers:
