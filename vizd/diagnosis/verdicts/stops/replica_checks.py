@@ -30,6 +30,8 @@ show that it has gone."""
 _MAX_CATCHING_UP_MS = 600_000
 """For this time after its return, a replica that writes much more than its leader is catching up. Later, such a
 difference is taken to be usual for it."""
+_OF_RUNNING_NODE = (None, Obstacle.UNPROVEN, Obstacle.UNSTEADY)
+"""With these obstacles of a node, its replicas may have a more specific one."""
 
 
 class Voters(NamedTuple):
@@ -104,6 +106,10 @@ class StatusChecks:
         """Return whether a shard is electing a leader, or has just done so repeatedly."""
         return self._cluster.statuses.shards[number].writes_reason in ("electing", "leader-unseen")
 
+    def is_unopened(self, number: int, node: int) -> bool:
+        """Return whether the obstacle of a replica is that its node has not opened the shard since its restart."""
+        return False
+
     def obstacle(self, number: int, node: int) -> Obstacle | None:
         """Return why a replica is not seen to work; ``None`` if it is."""
         return self.node_obstacle(node)
@@ -129,9 +135,10 @@ class EvidenceChecks(StatusChecks):
         self._shards = cluster.shards
         self._sample = sample
         self._away = set(filter(cluster.members.is_away, cluster.statuses.nodes))
+        self._replicas_of = cache(lambda number: cluster.shards.quorums.replicas_of(cluster.shards.evidence[number]))
 
     def voters(self, number: int) -> Voters:
-        replicas = self._shards.quorums.replicas_of(self._shards.evidence[number])
+        replicas = self._replicas_of(number)
         return Voters(replicas.voters, replicas.size, replicas.forgotten)
 
     def reports_its_shards(self, node: int) -> bool:
@@ -193,16 +200,22 @@ class EvidenceChecks(StatusChecks):
             return False
         return _stored_ms(replica) >= written_ms - _FOLLOWING_MS
 
+    def is_unopened(self, number: int, node: int) -> bool:
+        replica = self._shards.evidence[number].group.replicas.get(node)
+        if replica is None or self._members.has_open(node, replica.seen_s):
+            return False
+        return self.node_obstacle(node) in _OF_RUNNING_NODE and not self._has_voted(number, node)
+
     def obstacle(self, number: int, node: int) -> Obstacle | None:
         of_node = self.node_obstacle(node)
-        if of_node not in (None, Obstacle.UNPROVEN, Obstacle.UNSTEADY):
+        if of_node not in _OF_RUNNING_NODE:
             return of_node
         shard = self._shards.evidence[number]
         replica = shard.group.replicas.get(node)
         # A leader is a replica even if it reports no storage.
         if replica is None:
             return of_node
-        if not (self._members.has_open(node, replica.seen_s) or self._has_voted(shard, node)):
+        if self.is_unopened(number, node):
             return Obstacle.UNOPENED
         if node in shard.stalled or shard.group.has_missed_writes(node):
             return Obstacle.NOT_STORING
@@ -215,9 +228,9 @@ class EvidenceChecks(StatusChecks):
             return Obstacle.UNSTEADY
         return None if self._away <= shard.group.replicas.keys() else Obstacle.JUST_OPENED
 
-    def _has_voted(self, shard: Shard, node: int) -> bool:
+    def _has_voted(self, number: int, node: int) -> bool:
         """Return whether an election shows that a replica is open, although it has not reported the shard."""
-        return self._members[node].has_listed_shards and node not in self._shards.quorums.replicas_of(shard).unopened
+        return self._members[node].has_listed_shards and node not in self._replicas_of(number).unopened
 
     def _is_behind(self, number: int, shard: Shard, node: int) -> bool:
         """Return whether a follower lacks writes of its leader, or still stores old ones."""

@@ -64,16 +64,19 @@ class StopJudge:
 
     def unopened_by(self, node: int) -> list[int]:
         """Return the shards that keep other nodes from being stopped, because this one has not opened them again."""
-        cluster = self._cluster
-        groups = ((number, cluster.shards.evidence[number].group) for number in cluster.shards.of_node(node))
-        # This saves the checks for most shards.
-        closed = [
-            number
-            for number, group in groups
-            if node in group.replicas and not cluster.members.has_open(node, group.replicas[node].seen_s)
-        ]
-        in_use = filter(None, map(self._check_shard, closed))
-        return [shard.number for shard in in_use if shard.obstacles.get(node) is Obstacle.UNOPENED]
+        # The summary asks this each second, so it does without the other checks of these shards.
+        closed = (number for number in self._cluster.shards.of_node(node) if self._checks.is_unopened(number, node))
+        voters_by_shard = {number: self._checks.voters(number).nodes for number in closed}
+        return [number for number, nodes in voters_by_shard.items() if node in nodes and self._is_in_use(number, nodes)]
+
+    def _is_in_use(self, number: int, nodes: tuple[int, ...]) -> bool:
+        """Return whether a client can be using a shard with these voters."""
+        reason = self._cluster.statuses.shards[number].writes_reason
+        are_unopened = (self._checks.is_unopened(number, node) for node in nodes)
+        # Too few nodes have it open. If none of them had it open before its restart, it was never used.
+        if reason in UNOPENED_REASONS:
+            return 0 < sum(are_unopened) < len(nodes)
+        return reason != "left" and not all(are_unopened)
 
     def _shards_of_node(self, node: int) -> Set[int]:
         # The index is a part of the evidence.
@@ -165,14 +168,11 @@ class StopJudge:
         return self._checked[number]
 
     def _run_checks(self, number: int) -> _CheckedShard | None:
-        status = self._cluster.statuses.shards[number]
         voters = self._checks.voters(number)
-        obstacles = {node: obstacle for node in voters.nodes if (obstacle := self._checks.obstacle(number, node))}
-        unopened_count = sum(obstacle is Obstacle.UNOPENED for obstacle in obstacles.values())
-        is_closed = unopened_count == len(voters.nodes)
-        was_never_used = status.writes_reason in UNOPENED_REASONS and not unopened_count
-        if is_closed or was_never_used or status.writes_reason == "left":
+        if not self._is_in_use(number, voters.nodes):
             return None
+        status = self._cluster.statuses.shards[number]
+        obstacles = {node: obstacle for node in voters.nodes if (obstacle := self._checks.obstacle(number, node))}
         # The replica that has moved away is listed for 15 s more, and never catches up.
         if len(voters.nodes) > voters.size:
             obstacles |= {node: Obstacle.MOVING for node in obstacles if obstacles[node] is Obstacle.BEHIND}
