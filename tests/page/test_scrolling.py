@@ -62,6 +62,10 @@ def seen(page: Page, selector: str = TABLE_ROWS) -> list[int]:
     return page.run(_SEEN, selector)
 
 
+def wait_for_rows(page: Page, rows: list[int], window: tuple[int, int]) -> None:
+    page.wait_for(f"exactly the rows {rows} are seen at {window}", lambda: seen(page) == rows)
+
+
 def scroll_to_end(page: Page) -> None:
     page.run("scrollTo(0, document.documentElement.scrollHeight)")
 
@@ -293,10 +297,10 @@ class PlaceTests(ClusterCase):
             page.find(f"{TABLE_ROWS} td:nth-child(2)")[rows[-1]].click()
             page.shown("[data-part=lanes]")
             press_and_draw(page, Keys.ESCAPE)
-            self.assertEqual(seen(page), rows, window)
+            wait_for_rows(page, rows, window)
             press_and_draw(page, "e")
             press_and_draw(page, Keys.ESCAPE)
-            self.assertEqual(seen(page), rows, window)
+            wait_for_rows(page, rows, window)
 
     def test_find_shard_stays_in_view_while_its_text_changes(self) -> None:
         page = self.open_table(1536, 730, node_count=5)
