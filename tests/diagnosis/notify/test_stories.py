@@ -231,6 +231,10 @@ class OneFaultTests(StoryCase):
         faults = Fault(Kind.PARTITION, 15, {2: 50}), Fault(Kind.CRASH, 17.5, {1: 50})
         self.check(story_of(*faults, has_swim=False))
 
+    def test_so_does_one_whose_leader_steps_down_long_after_a_replica_has_gone(self) -> None:
+        faults = Fault(Kind.CRASH, 10, {1: 80}), Fault(Kind.PARTITION, 40, {2: 80})
+        self.check(story_of(*faults, has_swim=False))
+
     def test_the_page_about_a_stall_names_the_disk_that_hangs_beneath_it(self) -> None:
         faults = Fault(Kind.HANGING_DISK, 15, {3: 62}), Fault(Kind.STALL, 17.5, {3: 62})
         self.check(Story(5094, 3, faults, downtimes=(Span(10, 20),)))

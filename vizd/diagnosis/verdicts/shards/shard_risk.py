@@ -91,7 +91,7 @@ class RiskJudge:
         return bool(late) and bool(writing_replicas(shard, self._time) - late)
 
     def _lacks_successor(self, shard: Shard, quorum: Quorum) -> bool:
-        """Return whether the writes of a shard ended when its possible leaders went away, and no election follows.
+        """Return whether a shard stopped writing when its leader went away or stepped down, and elects no other.
 
         The other replicas then do not reach each other, which only Swim would report. If it is too early to tell, ask
         for a new verdict.
@@ -100,18 +100,20 @@ class RiskJudge:
         are_down = bool(quorum.may_lead) and self._members.absent.probably_down.issuperset(quorum.may_lead)
         if not (are_down and shard.reports_commits and progress.is_used):
             return False
-        away_ms = self._members.last_away_ms(quorum.may_lead)
+        election = shard.leadership.election
+        stepped_down_ms = election.at_ms if election is not None and election.is_step_down else 0
+        lost_ms = max(self._members.last_away_ms(quorum.may_lead), stepped_down_ms)
         followers = {node: each for node, each in shard.group.replicas.items() if self._members.is_talking(node)}
         applied_ms = max((each.applied_ms for each in followers.values() if each.counts_writes), default=0)
-        if abs(applied_ms - away_ms) > APPLYING_MS:
+        if abs(applied_ms - lost_ms) > APPLYING_MS:
             return False
         observed_ms = min(self._members[node].observed_ms(self._time, applied_ms) for node in followers)
         # The writes of other shards cause no verdict about this one.
         if observed_ms < progress.longest_pause_ms + 2 * APPLYING_MS:
             shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
         # Without one of these signs, the leader may only have lost its connection to the daemon as the clients stopped.
-        has_lost_leader = shard.leadership.winner is None or shard.leadership.voted_ms >= away_ms
-        have_others_written = any(self._members[node].written_ms > away_ms + APPLYING_MS for node in followers)
+        has_lost_leader = stepped_down_ms > 0 or shard.leadership.voted_ms >= lost_ms
+        have_others_written = any(self._members[node].written_ms > lost_ms + APPLYING_MS for node in followers)
         return observed_ms >= progress.longest_pause_ms and (has_lost_leader or have_others_written)
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
