@@ -37,6 +37,15 @@ class BoundTests(SynchronousTestCase):
         story = Story(6113, 6, faults, downtimes=(Span(101, 104),), has_swim=False)
         self.assertIn("may have failed", self.last_text(story))
 
+    def test_a_stall_in_a_pause_of_the_daemon_counts_if_a_further_replica_is_down(self) -> None:
+        faults = Fault(Kind.CRASH, 45, {4: 120, 7: 120}), Fault(Kind.STALL, 54.5, {6: 117}, amount=1)
+        story = Story(70305, 7, faults, downtimes=(Span(35, 83.5),), daemon_fault=DaemonFault.FREEZE)
+        self.assertIn("for up to", self.last_text(story))
+
+    def test_an_outage_goes_on_while_no_node_has_opened_its_shards_again(self) -> None:
+        faults = Fault(Kind.CRASH, 10, {1: 75}), Fault(Kind.LEAVE, 20, {2: 65, 3: 65}, amount=30)
+        self.assertIn("for up to", self.last_text(Story(1, 3, faults)))
+
     def test_the_backlog_after_a_short_stall_is_no_second_outage(self) -> None:
         self.assertNotIn("times", self.last_text(Story(1, 3, (Fault(Kind.STALL, 15.5, {2: 26}),))))
 

@@ -23,7 +23,7 @@ __all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of
 
 _EXACT_MS = 1_000
 """If a single shard has stopped for certain in all of its outage but this time, the duration needs no "up to"."""
-_WITHOUT_OUTAGE = ("majority", "quiet", "unreported", "not-open", "left")
+_WITHOUT_OUTAGE = ("majority", "quiet", "unreported", "left")
 """The values of ``writes_reason`` with which a shard takes writes, or is not expected to."""
 _CAUSE_MS = 30_000
 """An outage is noticed within this time of the failure that has caused it."""
