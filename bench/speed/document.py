@@ -161,7 +161,8 @@ def _servers_table(rows: Sequence[Row]) -> str:
 def _floods_table(rows: Sequence[Row]) -> str:
     """Return a table with a column for each number of dashboards."""
     crowds = [row.target.what.removeprefix("in a flood, ").partition(":")[0] for row in rows]
-    lines = [(name, *(dict(row.details)[name] for row in rows)) for name, _ in rows[0].details]
+    # The results of an earlier run can lack a detail, until their flood is measured again.
+    lines = [(name, *(dict(row.details).get(name, "") for row in rows)) for name, _ in rows[0].details]
     lines.append(("p95 delay of the quiet node's elections", *(row.measured for row in rows)))
     lines.append(("p95 delay of the quiet node's elections before the flood", *(row.reference for row in rows)))
     if any(row.faults for row in rows):
