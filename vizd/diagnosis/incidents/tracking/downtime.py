@@ -225,7 +225,7 @@ class Downtime:
         """Return since when the leader of a shard stalls, or so many replicas that no majority is left."""
         status = self._cluster.statuses.shards[shard]
         stalled_ms = self.backlog.stalled_ms.get(shard, {})
-        away_count = sum(map(self._is_unheard, status.replicas))
+        away_count = sum(self.missed_ms(node) is not None for node in status.replicas)
         spare_count = max(0, (len(status.replicas) - 1) // 2 - away_count)
         starts_ms = sorted(stalled_ms.values())[spare_count:]
         starts_ms += [at_ms for node, at_ms in stalled_ms.items() if node == status.latest_leader]
