@@ -1,5 +1,6 @@
 """Finds the acknowledgements that have stopped too much, or too little."""
 
+import math
 from collections.abc import Iterator
 
 from tests.support.stories.outcome import Acknowledged, Outcome, Told
@@ -51,7 +52,7 @@ def _expiry_s(story: Story, acknowledged: Acknowledged) -> float:
 
 
 def _is_about(told: Told, acknowledged: Acknowledged) -> bool:
-    return told.incidents[0]["id"] in acknowledged.incident_ids
+    return acknowledged.joined_s.get(told.incidents[0]["id"], math.inf) <= told.at_s
 
 
 def _messages_about(acknowledged: Acknowledged, outcome: Outcome) -> list[Told]:

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from tests.support.stories.duties import HANGING_START_S, PAGE_S, SAME_FAULT_S, Duty, due_s
 from tests.support.stories.outcome import Outcome, Ring
-from tests.support.stories.reading import ABOUT_LOSS, OUTAGE, Subject, Topic, names
-from tests.support.stories.story import OF_LOSS, OF_TWIN, Fault, Kind, Span, Story
+from tests.support.stories.reading import ABOUT_LOSS, OUTAGE, Subject, Topic, names, nodes_in
+from tests.support.stories.story import OF_LOSS, OF_TWIN, SLOW_FLUSH_S, Fault, Kind, Span, Story
 
 _ELECTION_S = 2
 """A shorter stop is no outage."""
@@ -81,10 +81,13 @@ def explain_rings(story: Story, outcome: Outcome, duties: list[Duty]) -> Iterato
         current = [cause for cause in fitting if any(_is_current(story, each, ring.at_s) for each in cause)]
         unsilenced = [cause for cause in current if any(_may_ring(story, each, ring.at_s) for each in cause)]
         earlier = outcome.rings[:index]
-        if unsilenced:
-            # The title says what is new.
-            losses = [cause for cause in unsilenced if cause[0].is_loss and _LOSS_TITLE.search(ring.told.title)]
-            cause = min(losses or unsilenced, key=lambda cause: max(each.span.to_s for each in cause))
+        # The title says what is new. A fault that it does not name may still get a page of its own.
+        losses = [cause for cause in unsilenced if cause[0].is_loss and _LOSS_TITLE.search(ring.told.title)]
+        named = [cause for cause in unsilenced if any(each.nodes & nodes_in(ring.told.title) for each in cause)]
+        if not (losses or named) and _first_names_node(story, ring, earlier):
+            yield ring, Doubt.UNKNOWN_NODE
+        elif unsilenced:
+            cause = min(losses or named or unsilenced, key=lambda cause: max(each.span.to_s for each in cause))
             causes.remove(cause)
             is_doubtful = all(reason.doubt for each in unsilenced for reason in each)
             yield ring, cause[0].doubt if is_doubtful else None
@@ -213,10 +216,11 @@ def _harms_of(fault: Fault) -> list[Fault]:
 
 
 def _returns_of_disk(story: Story, fault: Fault) -> Iterator[_Reason]:
-    """A disk that was not probed for so long is no longer told. If its node returns with it, that is a new fault."""
+    """If a node returns with a disk that has failed meanwhile, or is no longer told, that is a new fault."""
     for node, repair_s in fault.repairs_s.items():
         for absence in story.absences_of(node):
-            if fault.at_s < absence.to_s - SAME_FAULT_S and absence.length_s > SAME_FAULT_S and absence.to_s < repair_s:
+            is_forgotten = fault.at_s < absence.to_s - SAME_FAULT_S and absence.length_s > SAME_FAULT_S
+            if (absence.has(fault.at_s) or is_forgotten) and absence.to_s < repair_s:
                 yield _Reason(Span(absence.to_s, repair_s), frozenset({node}))
 
 
@@ -234,7 +238,8 @@ def _reasons_of(story: Story, fault: Fault) -> _Cause:
         others = (other for other in story.faults if other.span.overlaps(*fault.span))
         is_cut_short = any(other.spans_without_process(node) for other in others for node in fault.nodes)
         to_s = math.inf if is_cut_short else fault.span.to_s + 2 * _TOGETHER_S
-        return [_Reason(Span(fault.at_s + _MIN_FLUSH_S, to_s), doubt=Doubt.POSSIBLE_LOSS, is_loss=True)]
+        overdue = Span(fault.at_s + _MIN_FLUSH_S, to_s)
+        return [_Reason(overdue, doubt=Doubt.POSSIBLE_LOSS, within_s=SLOW_FLUSH_S - _MIN_FLUSH_S, is_loss=True)]
     # Only Swim tells a leave from a crash.
     is_orderly = fault.kind is Kind.LEAVE and story.has_swim and story.has_daemon(fault.at_s - 5, fault.at_s + 1)
     if is_orderly or fault.kind in (Kind.SLOW_DISK, Kind.PARTITION, Kind.BRIEF_TWIN):

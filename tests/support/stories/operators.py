@@ -53,14 +53,14 @@ class Operators:
             return
         note = f"since {now_s:g} s"
         self._daemon.submit(acknowledge(incident_id, duration_ms=round(1_000 * on_call.for_s), note=note))
-        self._outcome.acknowledgements.append(Acknowledged(note, now_s, {incident_id}))
+        self._outcome.acknowledgements.append(Acknowledged(note, now_s, {incident_id: 0}))
 
     def _check_end(self, acknowledged: Acknowledged, now_s: float) -> None:
         incidents = self._daemon.incidents
-        open_id = incidents.open_id_of(next(iter(acknowledged.incident_ids)))
+        open_id = incidents.open_id_of(next(iter(acknowledged.joined_s)))
         shown = None
         if open_id is not None:
-            acknowledged.incident_ids.add(open_id)
+            acknowledged.joined_s.setdefault(open_id, now_s)
             shown = incidents.get(open_id).acknowledgement
         if shown is None or shown.note != acknowledged.note:
             acknowledged.ended_s = now_s
