@@ -103,7 +103,7 @@ class RiskJudge:
         election = shard.leadership.election
         stepped_down_ms = election.at_ms if election is not None and election.is_step_down else 0
         lost_ms = max(self._members.last_away_ms(quorum.may_lead), stepped_down_ms)
-        followers = {node: each for node, each in shard.group.replicas.items() if self._members.is_talking(node)}
+        followers = {node: each for node, each in shard.group.replicas.items() if self._is_witness(node)}
         applied_ms = max((each.applied_ms for each in followers.values() if each.counts_writes), default=0)
         if abs(applied_ms - lost_ms) > APPLYING_MS:
             return False
@@ -115,6 +115,10 @@ class RiskJudge:
         has_lost_leader = stepped_down_ms > 0 or shard.leadership.voted_ms >= lost_ms
         have_others_written = any(self._members[node].written_ms > lost_ms + APPLYING_MS for node in followers)
         return observed_ms >= progress.longest_pause_ms and (has_lost_leader or have_others_written)
+
+    def _is_witness(self, node: int) -> bool:
+        """Return whether a node would report writes. Each start that fails would begin the wait for them anew."""
+        return self._members.is_talking(node) and not self._members.deaths.is_awaiting_work(node)
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether the replicas that have probably failed leave a shard without a majority.

@@ -104,7 +104,7 @@ class WritesJudge:
         shard.recovery = None
 
         leader = leader_state.leader
-        start_ends_ms = self._members.planned_start_ends_ms(quorum.voters) if leader is None else None
+        start_ends_ms = self._members.planned_start_ends_ms(self._stopping(shard, quorum)) if leader is None else None
         # The replicas are coming back from an orderly stop, and still have time for it.
         is_planned = False
         if start_ends_ms is not None and self._time.now_ms < start_ends_ms:
@@ -165,10 +165,15 @@ class WritesJudge:
             template += ": {node} [is|are] missing"
         return self._verdict("no-majority", template, away)
 
+    def _stopping(self, shard: Shard, quorum: Quorum) -> set[int]:
+        """Return the nodes that a planned stop of a shard has to include."""
+        # A replica that stores nothing may have moved, and is no voter. But it may also have failed.
+        return {*quorum.voters, *filter(self._members.is_talking, shard.group.replicas)}
+
     def _have_all_left(self, shard: Shard, quorum: Quorum) -> bool:
         statuses = self._statuses.nodes
         # If no replica is known, any member may be one.
-        nodes = quorum.voters if shard.group.replicas else statuses.keys()
+        nodes = self._stopping(shard, quorum) if shard.group.replicas else statuses.keys()
         return bool(nodes) and all(node in statuses and statuses[node].verdict == LEFT for node in nodes)
 
     def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
