@@ -177,7 +177,7 @@ class Cluster:
             if event.data["writes_ended"]:
                 self.shards.disks.probes.process_write(event.subject_node)
         elif type_name == "Lsm":
-            self.shards.disks.probes.process_event(event, len(self.shards.of_node(event.subject_node)))
+            self.shards.process_probe(event)
         else:
             self._watch_events.process_event(event)
             self.shards.events.process_watch_event(event)

@@ -46,6 +46,14 @@ class ProbeTests(SynchronousTestCase):
             "[warning] Fsyncs have stopped on node 3. Its disk works, but it does not follow its leaders.",
         )
 
+    def test_a_follower_is_not_blamed_for_the_writes_that_its_full_disk_has_missed(self) -> None:
+        self.cluster.write(5, 1, 2, 3)
+        for _ in range(12):
+            self.cluster.write(1, 1, 2)
+            self.probe(1, "DiskProbeFailed", node=3, full=True)
+        self.probe(10)
+        self.assertEqual(self.cluster.rules(), {"disk-full"})
+
     def test_a_probe_of_eight_seconds_wakes_nobody(self) -> None:
         self.probe(5)
         for second in range(1, 9):

@@ -19,6 +19,7 @@ from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS, FormerMember
 from vizd.diagnosis.verdicts.nodes.node_verdict import NodeJudge
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Reachability, Report, Reports, find_reachability
+from vizd.diagnosis.verdicts.nodes.sightings import DATING_MS
 from vizd.diagnosis.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, PublisherId
 from vizd.events.simulations import is_simulated
@@ -394,6 +395,16 @@ class Members:
                 elif not reported.is_restart:
                     # Otherwise the writes that it has missed before would renew the report.
                     reported.note_reached(report.reporter)
+
+    def end_reports_of_freeze(self, node: int) -> None:
+        """End the reports from the time in which a node sent no data, unless it has been missing others, too.
+
+        A node that was only cut off has reported them. NoriKV's Swim withdraws neither kind of report.
+        """
+        member = self.evidence[node]
+        was_cut_off = any(map(self.is_talking, self.reports.by(node)))
+        if member.stream == TALKING and member.reports_swim and not was_cut_off:
+            self.overrule_links(node, self.evidence.keys(), before_ms=member.stream_ms + DATING_MS)
 
     def end_start(self, node: int, *, keeps_reports: bool = False) -> None:
         """End the start of a node, if it is starting, and the reports that show only that it had not started yet."""

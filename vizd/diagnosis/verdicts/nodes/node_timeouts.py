@@ -62,6 +62,7 @@ class NodeTimeouts:
         now_ms = self._time.now_ms
         if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
             member.healed_ms = None
+            self._members.end_reports_of_freeze(node)
             self._members.reconsider_node(node)
         if member.is_behind and not member.is_waiting and now_ms - member.waited_ms >= _BEHIND_MS:
             member.is_behind = False

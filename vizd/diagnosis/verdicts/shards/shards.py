@@ -7,7 +7,7 @@ the number of a shard.
 
 from collections.abc import Callable, Collection, Iterable
 
-from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.nodes.members import GONE, Members, NodeChanges
 from vizd.diagnosis.verdicts.shards.departures import Departures, last_reports_s
 from vizd.diagnosis.verdicts.shards.old_confirmations import judge_old_confirmations
@@ -159,6 +159,16 @@ class Shards:
     def stopped_since(self, status: ShardStatus) -> tuple[int, Position]:
         """Return since when a shard has taken no writes, and the position after the first window that shows it."""
         return self._judge.stopped_since(status, self.evidence[status.shard])
+
+    def process_probe(self, event: Event) -> None:
+        """Process an event of a disk probe."""
+        node = event.subject_node
+        had_failed = self.disks.has_bad_probe(node)
+        self.disks.probes.process_event(event, shard_count=len(self.of_node(node)))
+        # The disk explains the writes that the node has missed so far. Without clients, nothing would clear it of them.
+        if had_failed and not self.disks.has_bad_probe(node):
+            self.disks.excuse_missed_writes(node)
+            self._fsyncs.excuse_missed_writes(node)
 
     # Evidence from findings.
 

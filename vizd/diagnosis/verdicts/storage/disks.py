@@ -217,6 +217,11 @@ class Disks:
                     stopped.append(node)
         return stopped
 
+    def excuse_missed_writes(self, node: int) -> None:
+        """Reset the count of the fsyncs that a node has missed."""
+        if node in self.evidence:
+            self.evidence[node].missed = 0
+
     def process_node(self, node: int) -> None:
         """Drop what no longer says anything about the disk of a node, after the evidence about the node has changed."""
         disk = self.evidence.get(node)
