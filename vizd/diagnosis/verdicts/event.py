@@ -55,6 +55,11 @@ class LogTime(msgspec.Struct, array_like=True):
         """Whether the current window starts in another second than the previous one."""
         return self.second != self.previous_second
 
+    @property
+    def may_be_from_ms(self) -> int:
+        """The earliest time of what the current window shows. Just after a pause, that is the start of the pause."""
+        return self.paused_ms if self.now_ms - self.listening_ms <= READING_MS else self.now_ms
+
     def advance(self, window: Window) -> None:
         """Move the time on to the next window."""
         if self.now_ms and window.end_ms - self.now_ms > _PAUSE_MS:

@@ -124,12 +124,17 @@ class Contests:
 
     def _process_owner_end(self, contest: Contest, *, is_silent: bool) -> None:
         rivals_ms = contest.rivals_ms
-        ended_ms = self._time.now_ms
+        ended_ms = self._time.may_be_from_ms
         if is_silent:
-            ended_ms -= SILENCE_MS
+            ended_ms = self._time.now_ms - SILENCE_MS
             # A replacement can be refused after the end of a host, until the daemon notices the silence.
             rivals_ms = {name: at_ms for name, at_ms in rivals_ms.items() if at_ms < ended_ms}
-        self.by_node[contest.owner.node] = replace(contest, rivals_ms=rivals_ms, ended_ms=contest.ended_ms or ended_ms)
+        ended_ms = contest.ended_ms or ended_ms
+        # A daemon that was frozen can read the later reports before the end of the stream.
+        alive_ms, missed_ms = (ms if ms >= ended_ms - DATING_MS else 0 for ms in (contest.alive_ms, contest.missed_ms))
+        self.by_node[contest.owner.node] = replace(
+            contest, rivals_ms=rivals_ms, ended_ms=ended_ms, alive_ms=alive_ms, missed_ms=missed_ms
+        )
 
     def _process_connect(self, publisher: PublisherId, contest: Contest) -> None:
         node = publisher.node
@@ -160,7 +165,8 @@ class Contests:
         if event.kind == "Leave" and not is_of_rival:
             self.end(node)
         elif event.node != node and not self.is_intruder(event.node):
-            is_mere_list = may_list_the_dead(self._members.get(event.node), contest.ended_ms, at_ms)
+            ended_ms = contest.ended_ms or self._time.may_be_from_ms
+            is_mere_list = may_list_the_dead(self._members.get(event.node), ended_ms, at_ms)
             if not (event.kind == "Alive" and is_mere_list):
                 self.by_node[node] = _with_report(contest, event.kind, at_ms)
 
@@ -182,7 +188,7 @@ class Contests:
 
 def _with_report(contest: Contest, kind: str, at_ms: int) -> Contest:
     """Return a contest after a report about its number."""
-    if at_ms < contest.ended_ms - DATING_MS or not (contest.ended_ms or contest.taken_ms):
+    if at_ms < contest.ended_ms - DATING_MS:
         return contest
     if at_ms > (contest.taken_ms or NEVER_MS) + MISSED_MS:
         return replace(contest, is_seen_alive=contest.is_seen_alive or kind == "Alive")

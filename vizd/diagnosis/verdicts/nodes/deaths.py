@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 import msgspec
 from msgspec.structs import replace
 
-from vizd.diagnosis.verdicts.event import Event, LogTime
+from vizd.diagnosis.verdicts.event import NEVER_MS, Event, LogTime
 from vizd.diagnosis.verdicts.nodes.contests import RETRYING_MS, Contests
 from vizd.diagnosis.verdicts.nodes.node_evidence import MAX_CONFIRMATIONS, Member
 from vizd.diagnosis.verdicts.nodes.sightings import DATING_MS, MISSED_MS, Sightings, may_list_the_dead
@@ -114,6 +114,11 @@ class Deaths:
         death = self.by_node.get(node)
         return death is not None and death.is_of_twin and death.is_confirmed
 
+    def has_unseen_twin(self, node: int) -> bool:
+        """Return whether a twin has the number of a node, and nothing shows that one of them works with the others."""
+        death = self.by_node.get(node)
+        return death is not None and death.is_of_twin and death.is_unseen and not death.runs_until_ms
+
     def is_held_dead(self, node: int) -> bool:
         """Return whether the others hold a node dead, and its successor would show that it works, if it did."""
         death = self.by_node.get(node)
@@ -148,7 +153,7 @@ class Deaths:
     def process_stream_end(self, node: int) -> None:
         """Process that a member has ceased to talk."""
         member = self._members[node]
-        ended_ms = member.away_ms or self._time.now_ms
+        ended_ms = min(member.away_ms or NEVER_MS, self._time.may_be_from_ms)
         if member.stream == SILENT:
             # A restart can be refused after the end of a host, until the daemon notices the silence.
             member.twins_ms = {twin: at_ms for twin, at_ms in member.twins_ms.items() if at_ms < ended_ms}
@@ -177,11 +182,12 @@ class Deaths:
         now_ms = self._time.now_ms
         # The process may have ended at any time since the daemon has ended its stream.
         died_ms = now_ms if before.stream == INTERRUPTED else before.away_ms or now_ms
+        was_displaced = death.is_of_twin and death.is_confirmed
         self.by_node[node] = replace(
             death,
             died_ms=death.died_ms or died_ms,
             is_unprobed=death.is_unprobed or self._is_unprobed(node),
-            was_down=death.was_down or was_dead or now_ms - died_ms >= _OVERDUE_MS,
+            was_down=death.was_down or was_dead or was_displaced or now_ms - died_ms >= _OVERDUE_MS,
             failed_starts=death.failed_starts + (bool(death.died_ms) and not death.is_of_twin),
             last_start_ms=died_ms - before.process_ms,
             is_of_twin=publisher.incarnation in before.twins_ms,
@@ -274,4 +280,6 @@ class Deaths:
         if death.sightings.is_alive:
             return now_ms - max(death.sightings.alive_ms, member.process_ms) >= MISSED_MS
         has_started = member.stream == TALKING and not member.may_be_starting(now_ms)
-        return has_started and not self.is_held_dead(node) and death.failed_starts < LOOP_STARTS
+        # A node that restarts can still confirm the death, long after the others have ceased to probe it.
+        is_idle_twin = death.is_of_twin and not member.written_ms
+        return has_started and not (self.is_held_dead(node) or is_idle_twin) and death.failed_starts < LOOP_STARTS
