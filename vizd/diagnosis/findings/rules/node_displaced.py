@@ -9,6 +9,7 @@ from vizd.diagnosis.findings.rule import Guidance, Rule, Wording, after_s
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.labels import contrasting_names
+from vizd.diagnosis.verdicts.status import ShardStatus
 from vizd.eventlog.marks import PublisherMark
 
 __all__ = ["NodeDisplaced"]
@@ -42,8 +43,9 @@ class NodeDisplaced(Rule):
     )
     opens_when = (
         "A process was refused while a node still sent data. The node then ended without a leave, and that process has"
-        " had its number for `after_s`, or a shard of the node has stopped while a further replica is away. If both"
-        " have the same name, it must have been refused for 10 s, and the other members must have confirmed the death."
+        " had its number for `after_s`, or a shard of the node has stopped while a further replica has failed. If"
+        " both have the same name, it must have been refused for 10 s. Unless such a shard certainly takes no writes,"
+        " the other members must then also have confirmed the death."
     )
     closes_when = (
         "The node is [back](verdicts.md#when-a-node-is-back), a further name replaces it, or an operator forgets it by"
@@ -72,25 +74,61 @@ class NodeDisplaced(Rule):
         for node in sorted({*members.contests.by_node, *members.deaths.by_node, *with_cases}):
             self._judge_node(node)
 
+    def process_shard_status(self, status: ShardStatus) -> None:
+        if not (status.is_stopped or status.at_risk):
+            return
+        # ``status.replicas`` lacks a process that has not opened the shard.
+        for node in sorted(self.cluster.shards.evidence[status.shard].nodes):
+            if self._may_be_displaced(node) and not self._is_urgent(node) and self._shares_outage(node, status):
+                self._judge_node(node)
+
     def _judge_node(self, node: int) -> None:
-        members = self.cluster.members
-        contest = members.contests.by_node.get(node)
-        if contest is not None and contest.is_owner_missing:
-            self._report_rival(node, contest.owner.name)
-        elif members.deaths.is_displaced(node) and not self._may_be_starting(node):
+        subject = {"node": node}
+        if not self._may_be_displaced(node):
+            self.cases.end_condition(subject)
+            return
+        statuses = self.cluster.statuses.shards
+        troubled = self.cluster.shards.find_troubled([node])
+        shares_outage = any(self._shares_outage(node, statuses[shard]) for shard in troubled)
+        if former := self._missing_owner(node):
+            self._report_rival(node, former)
+        elif shares_outage or self._is_displaced(node):
             self._report_twin(node)
         else:
-            self.cases.end_condition({"node": node})
-            return
+            self.cases.end_condition(subject)
         # The page about the outage has to name its cause. Otherwise this finding would ring a second time.
-        if self._shares_outage(node):
-            self.cases.skip_wait({"node": node})
+        if shares_outage:
+            self.cases.skip_wait(subject)
 
-    def _shares_outage(self, node: int) -> bool:
-        """Return whether a shard of a node is in trouble while a further replica is away. A deploy stops only one."""
-        troubled = self.cluster.shards.find_troubled([node])
-        replicas = {replica for shard in troubled for replica in self.cluster.statuses.shards[shard].replicas}
-        return any(map(self.cluster.members.is_away, replicas - {node}))
+    def _missing_owner(self, node: int) -> str | None:
+        """Return the name of a node whose number a process with another name has taken; else ``None``."""
+        contest = self.cluster.members.contests.by_node.get(node)
+        return contest.owner.name if contest is not None and contest.is_owner_missing else None
+
+    def _may_be_displaced(self, node: int) -> bool:
+        return self._is_displaced(node) or self.cluster.members.deaths.has_unseen_twin(node)
+
+    def _is_displaced(self, node: int) -> bool:
+        has_twin = self.cluster.members.deaths.is_displaced(node) and not self._may_be_starting(node)
+        return has_twin or self._missing_owner(node) is not None
+
+    def _is_urgent(self, node: int) -> bool:
+        case = self.cases.get({"node": node})
+        return case is not None and (case.is_urgent or self.cases.is_problem(case.subject))
+
+    def _shares_outage(self, node: int, status: ShardStatus) -> bool:
+        """Return whether a shard in trouble lacks a node and a further replica. A deploy stops only one."""
+        # An outage pages before Swim confirms a death. A mere risk does not.
+        if not (status.is_stopped or self._is_displaced(node)):
+            return False
+        stalled = self.cluster.shards.evidence[status.shard].stalled
+        return any(other in stalled or self._has_failed(other) for other in status.replicas if other != node)
+
+    def _has_failed(self, node: int) -> bool:
+        members = self.cluster.members
+        disks = self.cluster.shards.disks
+        is_missing = not (members.is_up(node) or members.is_interrupted(node))
+        return is_missing or disks.has_bad_probe(node) or disks.has_stopped(node)
 
     def _may_be_starting(self, node: int) -> bool:
         """Return whether a twin may be a new process that still starts, while nothing speaks against the node."""

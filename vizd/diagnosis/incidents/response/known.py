@@ -255,6 +255,9 @@ class Known(msgspec.Struct):
         }
         for fault, at_ms in ends_ms.items():
             same_fault_ms = _BACK_FROM_LOOP_MS if fault.node in looping_nodes else _BACK_MS
+            # The node may only have been the last to reconnect. Its real death must not count as known.
+            if fault.kind == AWAY and 0 < resumed_ms <= self.news_ms <= at_ms <= resumed_ms + RECONNECT_MS:
+                same_fault_ms = 0
             if now_ms - at_ms >= (_BACK_FROM_LOW_SPACE_MS if fault.kind == LOW_SPACE else same_fault_ms):
                 self.faults -= {fault}
 

@@ -49,7 +49,7 @@ from vizd.diagnosis.incidents.tracking.problem import (
     worst,
 )
 from vizd.diagnosis.incidents.tracking.record import Measured, Record
-from vizd.diagnosis.incidents.tracking.related import NOTICED_LATE_MS
+from vizd.diagnosis.incidents.tracking.related import NOTICED_LATE_MS, TOGETHER_MS
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED
@@ -252,14 +252,20 @@ def _current_problems(lasting: Sequence[Problem]) -> tuple[Outline, ...]:
 
 
 def _failed_disks(cluster: Cluster, affected: AffectedShards, lasting: Sequence[Problem]) -> tuple[Outline, ...]:
-    """Return the disks that can explain why shards or engines have stopped."""
+    """Return the disks that can explain why shards or engines have stopped, and those that have failed with them."""
     stalled_nodes = nodes_of(problem for problem in lasting if problem.rule_class.stops_engine)
     troubled = {*affected.stopped, *affected.at_risk}
 
     def is_cause(disk: Problem) -> bool:
         return disk.node in stalled_nodes or bool(troubled & cluster.shards.affected_by(nodes_of([disk])))
 
-    return tuple(map(_outline, filter(is_cause, failed_disks(cluster))))
+    disks = list(failed_disks(cluster))
+    causes = list(filter(is_cause, disks))
+
+    def is_like_cause(disk: Problem) -> bool:
+        return any(disk.rule == cause.rule and abs(disk.from_ms - cause.from_ms) <= TOGETHER_MS for cause in causes)
+
+    return tuple(map(_outline, filter(is_like_cause, disks)))
 
 
 def _worst_problem(record: Record) -> Outline | None:

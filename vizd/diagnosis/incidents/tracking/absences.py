@@ -248,7 +248,8 @@ class Absences:
             return REMOVED if former and former.by_operator else EXPIRED
         if status.stream != TALKING:
             return BACK if status.state == ALIVE else UNKNOWN_END
-        return NEW_PROCESS if self._has_restarted(absence) else BACK
+        # A process that gets its number back from a twin has not restarted.
+        return NEW_PROCESS if self._has_restarted(absence) and members[status.node].is_new else BACK
 
     def _has_restarted(self, absence: Absence) -> bool:
         member = self._cluster.members[absence.node]

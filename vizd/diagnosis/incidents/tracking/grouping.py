@@ -126,8 +126,7 @@ class Groups:
         :param are_left_over: they have outlasted their incident, whose id may be made from one of their findings. So
             a new incident needs another id.
         """
-        recent_ms = now_ms - self._closes_after_ms
-        index = IncidentIndex(self.records.values(), recent_ms)
+        index = self._index(now_ms)
         suspects = Suspects(self._cluster, self._absences)
         for problem in problems:
             suspects.complete(problem)
@@ -147,7 +146,7 @@ class Groups:
 
             # The old index still has the incidents that were merged.
             if len(fitting) > 1:
-                index = IncidentIndex(self.records.values(), recent_ms)
+                index = self._index(now_ms)
             index.add_problem(record, problem)
             for absence in absences:
                 if absence.incident is None:
@@ -201,13 +200,26 @@ class Groups:
 
     def is_over(self, record: Record, now_ms: int) -> bool:
         """Return whether an incident has been quiet for long enough to end."""
-        if record.quiet_ms is None or self._cluster.has_just_resumed:
+        if record.quiet_ms is None or self._cluster.has_just_resumed or self._unproven_returns(record):
             return False
         # A stop of the daemon ends problems for lack of evidence. They need the usual time to show again.
         time = self._cluster.time
         has_ended_with_pause = time.paused_ms - _STOPPING_MS <= record.quiet_ms < time.listening_ms
         quiet_ms = time.listening_ms if has_ended_with_pause else record.quiet_ms
         return now_ms - quiet_ms >= self._closes_after_ms
+
+    def _unproven_returns(self, record: Record) -> list[Absence]:
+        """Return the absences that have ended with a start which may still turn out to fail or hang."""
+        members = self._cluster.members
+        held_dead = (absence for absence in record.absences if members.deaths.is_held_dead(absence.node))
+        return [absence for absence in held_dead if members[absence.node].may_be_starting(self._cluster.time.now_ms)]
+
+    def _index(self, now_ms: int) -> IncidentIndex:
+        index = IncidentIndex(self.records.values(), recent_ms=now_ms - self._closes_after_ms)
+        for record in self.records.values():
+            for absence in self._unproven_returns(record):
+                index.add_absence(record, absence)
+        return index
 
     def remove_record(self, record: Record) -> list[Problem]:
         """Remove an incident that has ended. Return copies of its problems that last, for another incident.

@@ -1,0 +1,84 @@
+"""What pages when a node seems to be back or gone, while another fault or a pause of the daemon hides the truth."""
+
+from dataclasses import replace
+
+from tests.support.stories.case import FaultCase
+from tests.support.stories.play import play
+from tests.support.stories.receivers import CHAT
+from tests.support.stories.story import TAKEOVER_S, DaemonFault, Fault, Kind, Span, Story
+
+
+class TwinTests(FaultCase):
+    def test_an_outage_that_pages_before_the_confirmation_names_the_twin(self) -> None:
+        outcome = self.play(Fault(Kind.TWIN, 5, {2: 45}), Fault(Kind.CRASH, 15, {1: 45}), nodes=5)
+        _, outage = self.titles(outcome)
+        self.assertIn("a second node 2 has taken its number", outage)
+
+    def test_so_does_one_beside_a_full_disk(self) -> None:
+        outcome = self.play(Fault(Kind.TWIN, 5, {2: 45}), Fault(Kind.FULL_DISK, 15, {1: 45}))
+        _, outage = self.titles(outcome)
+        self.assertIn("a second node 2 has taken its number", outage)
+
+    def test_a_twin_pages_when_a_node_that_restarts_confirms_the_death(self) -> None:
+        unnoticed = Fault(Kind.LEAVE, 5, {4: 10}), Fault(Kind.TWIN, 15, {4: 160})
+        faults = *unnoticed, Fault(Kind.CRASH, 110, {3: 112})
+        outcome = self.play(*faults, nodes=5, has_seeds=True, swim_gives_up=True)
+        self.assertIn("a second node 4 has taken its number", " ".join(self.titles(outcome)))
+
+    def test_the_start_after_a_twin_has_not_hung(self) -> None:
+        outcome = self.play(Fault(Kind.TWIN, 5, {2: 100}), Fault(Kind.CRASH, 15, {1: 105}), nodes=5)
+        self.assertNotIn("start", outcome.chat[-1].title)
+
+    def test_a_node_that_gets_its_number_back_has_not_restarted(self) -> None:
+        faults = Fault(Kind.BRIEF_TWIN, 45, {5: 48}), Fault(Kind.FREEZE, 53.5, {2: 65, 3: 65})
+        outcome = self.play(*faults, nodes=5, seed=80202)
+        self.assertNotIn("restarted", outcome.chat[-1].title)
+
+
+class StartTests(FaultCase):
+    def test_an_incident_does_not_call_a_start_that_hangs_a_restart(self) -> None:
+        outcome = self.play(Fault(Kind.FREEZE, 5, {2: 20}), Fault(Kind.HANGING_START, 18.5, {4: 85}), nodes=7)
+        self.assertRegex(outcome.chat[-1].title, "^ENDED: .*its start hung")
+        self.assertNotIn("node 4 restarted", " ".join(told.title for told in outcome.chat))
+
+    def test_an_outage_pages_without_swim_while_a_start_keeps_failing(self) -> None:
+        faults = Fault(Kind.FREEZE, 10, {1: 80}), Fault(Kind.FAILING_START, 40, {2: 80}, amount=1)
+        _, outage = self.play(*faults, nodes=5, has_swim=False).rings
+        self.assertIn("its start fails", outage.told.text)
+        self.assertIn("no writes", outage.told.text)
+
+
+class PauseTests(FaultCase):
+    def test_a_takeover_while_the_daemon_is_frozen_is_quiet(self) -> None:
+        takeover = Fault(Kind.TAKEOVER, 10, {3: 10 + TAKEOVER_S})
+        outcome = self.play(takeover, downtimes=(Span(10.5, 39),), daemon_fault=DaemonFault.FREEZE)
+        self.assertEqual(outcome.rings, [])
+
+    def test_a_start_that_begins_to_hang_while_the_daemon_is_frozen_pages(self) -> None:
+        start = Fault(Kind.HANGING_START, 10, {3: 100})
+        outcome = self.play(start, downtimes=(Span(8, 22),), daemon_fault=DaemonFault.FREEZE)
+        self.assertEqual(self.titles(outcome), ["Node 3 is down: its start hangs."])
+
+    def test_a_death_pages_after_a_false_alarm_about_a_node_that_was_slow_to_reconnect(self) -> None:
+        faults = Fault(Kind.STALL, 45, {1: 94}), Fault(Kind.PARTITION, 52.5, {3: 77.5, 4: 77.5})
+        outcome = self.play(*faults, Fault(Kind.CRASH, 64.5, {1: 100}), nodes=6, seed=70349, downtimes=(Span(49, 56),))
+        self.assertIn("Node 1 died", self.titles(outcome)[-1])
+
+
+class FreezeTests(FaultCase):
+    def test_a_node_that_was_frozen_is_not_partitioned_afterwards(self) -> None:
+        story = Story(1, 3, (Fault(Kind.FREEZE, 10, {2: 30}),), idle=(Span(25, 60),), swim_gives_up=True)
+        outcome = play(story, [replace(CHAT, severity="warning")])
+        warnings = [told.title for told in outcome.chat if told.title.startswith("WARNING")]
+        self.assertEqual(warnings, ["WARNING: Node 2 does not answer."])
+
+
+class DiskTests(FaultCase):
+    def test_a_shard_has_no_planned_stop_while_a_replica_with_a_full_disk_stays(self) -> None:
+        faults = Fault(Kind.FULL_DISK, 10, {1: 70}), Fault(Kind.LEAVE, 30, dict.fromkeys((2, 3, 4, 5), 70))
+        _, outage = self.play(*faults, nodes=5).rings
+        self.assertIn("no writes", outage.told.text)
+
+    def test_an_outage_also_names_the_full_disks_that_it_does_not_need(self) -> None:
+        [ring] = self.play(Fault(Kind.FULL_DISK, 10, {1: 25, 2: 25, 5: 25}), nodes=7).rings
+        self.assertIn("disks of nodes 1, 2 and 5 are full", ring.told.text)
