@@ -100,6 +100,17 @@ class StoreTests(ActionCase):
         self.daemon.wait(2)
         self.assertEqual(self.daemon.folds.silences.pending, ())
 
+    def test_it_is_stored_with_the_time_at_which_it_was_accepted(self) -> None:
+        times_ms: list[int] = []
+        self.daemon.log.listen(lambda window: times_ms.extend(request.asked_ms for request in window.requests))
+        self.daemon.can_append = False
+        accepted_ms = self.daemon.now_ms()
+        self.begin()
+        self.daemon.wait(3)
+        self.daemon.can_append = True
+        self.daemon.wait(1)
+        self.assertEqual(times_ms, [accepted_ms])
+
     def test_the_number_of_waiting_requests_is_limited(self) -> None:
         self.patch(store, "MAX_WAITING", 1)
         self.daemon.can_append = False

@@ -69,9 +69,9 @@ class OnCallCase(VizctlCase):
     def read(self, daemon: Daemon, path: str) -> Any:
         return daemon.get(path, Authorization=f"Bearer {token_named('viewer')}")[1]
 
-    def connect(self, daemon: Daemon, node: int) -> Publisher:
-        """Connect a node that leads the shard with its number."""
-        publisher = Publisher(f"127.0.0.1:{daemon.grpc_port}", node, f"db-{node}", token=token_named("node"))
+    def connect(self, daemon: Daemon, node: int, name: str = "") -> Publisher:
+        """Connect a node that leads the shard with its number. Its default name is such as ``db-2``."""
+        publisher = Publisher(f"127.0.0.1:{daemon.grpc_port}", node, name or f"db-{node}", token=token_named("node"))
         self.addCleanup(publisher.close, 0)
         publisher.start()
         publisher.emit(VizEvent(raft=RaftEvt(shard=node, term=1, leader_elected=RaftEvt.LeaderElected(node=node))))
@@ -319,6 +319,18 @@ class RequestTests(OnCallCase):
         self.assertEqual(
             self.curl(self.daemon, "ana", "POST /api/silences", json.dumps(valid).encode().ljust(16_384))[0], 201
         )
+
+    def test_a_json_number_is_not_the_name_of_another_node(self) -> None:
+        self.connect(self.daemon, 0, name="1")
+        self.connect(self.daemon, 1, name="2")
+        status, answer = self.curl(self.daemon, "ana", "POST /api/silences", {"duration_ms": HOUR_MS, "nodes": [1]})
+        self.assertEqual((status, answer.get("nodes")), (201, [1]), answer)
+
+    def test_vizctl_shows_a_note_with_joiners_as_typed(self) -> None:
+        note = "run `ls` 👩\u200d💻"
+        nodes = [self.connect(self.daemon, 1), self.connect(self.daemon, 2)]
+        self.lose_node_2(self.daemon, nodes)
+        self.assertIn(f"({note})", self.run_as(self.daemon, "ana", "ack", "--note", note))
 
     def test_the_answers_match_the_document_and_an_ended_incident_is_a_conflict(self) -> None:
         described = Described(self.read(self.daemon, "/api/openapi.json"))

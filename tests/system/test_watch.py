@@ -227,6 +227,15 @@ class WatchTests(SharedCase):
         second.wait_until(lambda: statuses(second, "shard").get(1, {}).get("writes") == "yes")
         self.assertEqual(incarnation(second), process)
 
+    def test_vizctl_watch_with_only_a_url_goes_on_after_a_restart_of_its_daemon(self) -> None:
+        node, first = self.node(), self.alone()
+        command = RunningCommand("watch", str(node), f"--url=http://127.0.0.1:{first.http_port}")
+        self.addCleanup(command.kill)
+        wait_for_stream(first, "talking")
+        self.assertEqual(first.end(), 0)
+        second = self.alone(f"--port={first.http_port}", f"--grpc-port={first.grpc_port}")
+        wait_for_stream(second, "talking")
+
     def test_the_end_of_vizctl_watch_is_not_the_end_of_its_nodes(self) -> None:
         node, daemon = self.node(), self.alone()
         command = RunningCommand("watch", str(node), f"--grpc=127.0.0.1:{daemon.grpc_port}")
