@@ -167,13 +167,11 @@ def _report_check_and_exit(config: Config) -> NoReturn:
     raise SystemExit(0)
 
 
-def makeService(options: Options, reactor: IDaemonReactor | None = None) -> IService:
+def makeService(options: Options) -> IService:
     """Return the daemon as a service for ``twistd``.
 
     ``twistd`` drops its privileges after this call. So all modules that the daemon uses are imported here, and its
     page, tokens and certificates are read.
-
-    :param reactor: ``None``: the global one.
     """
     from twisted.internet import reactor as running_reactor
 
@@ -181,9 +179,8 @@ def makeService(options: Options, reactor: IDaemonReactor | None = None) -> ISer
 
     config = options.config
     _import_used_modules(config)
-    if reactor is None:
-        reactor = cast(IDaemonReactor, running_reactor)
-        install_reactor_clock(reactor)
+    reactor = cast(IDaemonReactor, running_reactor)
+    install_reactor_clock(reactor)
     root = _Root(options, reactor)
     sys.excepthook = partial(_print_error_and_exit, options=options, flush_log=root.flush_log)
     if config.log_level != "debug":

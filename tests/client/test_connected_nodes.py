@@ -22,6 +22,6 @@ class ConnectedNodesTests(SynchronousTestCase):
         publisher.send(fsyncs(1))
         publisher.wait_stored()
         target = f"127.0.0.1:{daemon.grpc_port}"
-        described = asyncio.run(request_node(target, 7, "db-7", token=None, credentials=None, tls_name=None))
+        described = asyncio.run(request_node(target, 7, "db-7", token=None, credentials=None))
         self.assertEqual(described.node, 7)
         self.assertNotEqual(described.incarnation, 0)

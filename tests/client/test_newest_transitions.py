@@ -5,6 +5,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.events.strategies import Sent, good
 from tests.support.search import given
+from vizd.client import newest_transitions
 from vizd.client.encode import event_class_of, framed, framed_event
 from vizd.client.newest_transitions import MAX_EVENT_BYTES, NewestTransitions
 from vizd.events.catalogue import EventClass
@@ -39,7 +40,8 @@ class NewestTransitionsTests(TestCase):
         self.assertEqual(list(newest), list(expected.values()))
 
     def test_above_the_maximum_the_key_that_changed_least_recently_is_deleted(self) -> None:
-        newest = NewestTransitions(max_keys=2)
+        self.patch(newest_transitions, "MAX_KEYS", 2)
+        newest = NewestTransitions()
         for event in (swim(1), swim(2), swim(1, SWIM_KIND_SUSPECT), swim(3)):
             newest.add(event)
         self.assertEqual(list(newest), [swim(1, SWIM_KIND_SUSPECT), swim(3)])

@@ -306,7 +306,7 @@ class CoverageTests(Case):
         self.assertIsNone(self.coverage.range_coverage(2, 0, 40_000), "the log does not contain this time")
 
     def test_invented_ids_replace_only_disconnected_nodes(self) -> None:
-        self.coverage = Coverage(max_nodes=3)
+        self.patch(Coverage, "MAX_NODES", 3)
         for node in (1, 2, 3):
             self.fold(1_000 * node, mark(node, connected=True))
         self.fold(4_000, mark(1, connected=False))

@@ -36,7 +36,7 @@ class DescribeTests(SynchronousTestCase):
         thread = PublisherThread("watch")
         thread.start()
         self.addCleanup(thread.stop)
-        link = DaemonLink(self.start_server(), thread, token=None, credentials=None, tls_name=None)
+        link = DaemonLink(self.start_server(), thread, token=None, credentials=None)
 
         async def ask_all() -> list[DescribeNodeResponse]:
             return await asyncio.gather(*(link.describe_node(f"db-{number}") for number in range(NODES)))

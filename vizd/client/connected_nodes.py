@@ -113,18 +113,16 @@ async def request_node(
     name: str,
     token: Token | None,
     credentials: grpc.ChannelCredentials | None,
-    tls_name: str | None,
 ) -> DescribeNodeResponse:
     """Ask a daemon, and return what its log has about the newest process of the node with this number and name.
 
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     :param credentials: those for TLS; ``None``: no TLS.
-    :param tls_name: the name that the daemon's certificate must have; ``None``: the host of ``target``.
     :raises DaemonError: the token file cannot be read, no daemon has answered, or it has refused the call.
     """
     request = DescribeNodeRequest(node=node, node_name=name)
     metadata = call_metadata(token)
-    async with open_async_channel(target, credentials, channel_options(tls_name)) as channel:
+    async with open_async_channel(target, credentials, channel_options()) as channel:
         describe = channel.unary_unary(
             DESCRIBE_METHOD, DescribeNodeRequest.SerializeToString, DescribeNodeResponse.FromString
         )

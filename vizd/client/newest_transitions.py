@@ -29,8 +29,7 @@ lifecycle, such as an election and a step-down, replace each other."""
 class NewestTransitions:
     """The newest transitions of one publisher."""
 
-    def __init__(self, max_keys: int = MAX_KEYS) -> None:
-        self._max_keys = max_keys
+    def __init__(self) -> None:
         self._events: dict[_Key, bytes] = {}
 
     def __iter__(self) -> Iterator[bytes]:
@@ -51,7 +50,7 @@ class NewestTransitions:
         self._events.pop(key, None)
         if len(event) <= MAX_EVENT_BYTES:
             self._events[key] = event
-        if len(self._events) > self._max_keys:
+        if len(self._events) > MAX_KEYS:
             stalest_key = next(iter(self._events))
             del self._events[stalest_key]
 

@@ -6,7 +6,6 @@ stored history, and shows the events of its own nodes until Redis is available.
 """
 
 import secrets
-import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Any
@@ -53,7 +52,6 @@ class SharedLog:
 async def open_shared_log(
     config: Config,
     reactor: INetworkReactor,
-    monotonic: Callable[[], float] = time.monotonic,
     connector: Connector | None = None,
     *,
     is_first: bool = True,
@@ -62,7 +60,6 @@ async def open_shared_log(
 
     If Redis is not available, return an empty log. Its ``replaced`` fires as soon as Redis is available.
 
-    :param monotonic: a monotonic clock, in seconds.
     :param connector: makes the connections to Redis; ``None``: one that trusts OpenSSL's default CAs.
     :param is_first: the process is starting, and has had no log before.
     :raises UnsuitableDatabase: the daemon must not use the database, and ``is_first`` is true.
@@ -78,10 +75,10 @@ async def open_shared_log(
                 raise
             # The log reports errors of the connection itself, until Redis is available.
             empty = StartingPoint(secrets.token_bytes(EPOCH_BYTES))
-            shared = _create_shared_log(config, connector, empty, reactor, monotonic)
+            shared = _create_shared_log(config, connector, empty, reactor)
             shared.log.start_without_redis()
             return shared
-        shared = _create_shared_log(config, connector, starting_point, reactor, monotonic)
+        shared = _create_shared_log(config, connector, starting_point, reactor)
         try:
             await _read_and_start(shared.log, where=str(connector.address))
         except LogReplaced as error:
@@ -142,7 +139,6 @@ def _create_shared_log(
     connector: Connector,
     starting_point: StartingPoint,
     reactor: INetworkReactor,
-    monotonic: Callable[[], float],
 ) -> SharedLog:
     folds = create_folds(config)
 
@@ -169,7 +165,6 @@ def _create_shared_log(
         max_bytes=config.buffer_bytes,
         reactor=reactor,
         parts=keyframe_parts,
-        monotonic=monotonic,
         pace_s=config.coalesce_ms / 1000,
     )
     folds.subscribe_to(log)

@@ -247,7 +247,7 @@ class Coverage:
     """Computes the coverage from the windows of a log, from its start or from a keyframe.
 
     ``MAX_SPANS`` and the age of the log limit the size of a node. A disconnected node is deleted when the log contains
-    nothing of it any more. If there are ``max_nodes`` nodes, a new node replaces the one that has been disconnected for
+    nothing of it any more. If there are ``MAX_NODES`` nodes, a new node replaces the one that has been disconnected for
     the longest time; if all are connected, the new node is ignored.
 
     :ivar newest_ms: the end of the newest window; ``None`` before the first.
@@ -260,15 +260,14 @@ class Coverage:
     MAX_NODES = 1_000
     MAX_SPANS = 3_700
 
-    def __init__(self, max_nodes: int = MAX_NODES) -> None:
-        self._max_nodes = max_nodes
+    def __init__(self) -> None:
         self._nodes: CopiedDict[int, NodeCoverage] = CopiedDict(
             tuple[int, NodeCoverage], enc_hook=_encode_columns, dec_hook=_decode_columns, rows=_NODES_PER_PIECE
         )
         self._trimmed_ms = 0
         """The data before this time is deleted. It follows ``oldest_ms`` in steps of ``_TRIM_EVERY_MS``."""
         self._left_out_ms: int | None = None
-        """The newest time of which something is missing because of ``max_nodes`` or ``MAX_SPANS``."""
+        """The newest time of which something is missing because of ``MAX_NODES`` or ``MAX_SPANS``."""
         self.newest_ms: int | None = None
         self.oldest_ms: int | None = None
 
@@ -368,7 +367,7 @@ class Coverage:
 
     def _add_node(self, publisher: PublisherId, at_ms: int) -> NodeCoverage | None:
         """Add the node of ``publisher``. Return ``None`` if there is no room for it."""
-        if len(self._nodes) >= self._max_nodes:
+        if len(self._nodes) >= self.MAX_NODES:
             self._left_out_ms = at_ms
             replaced = self._longest_disconnected()
             if replaced is None:

@@ -41,21 +41,18 @@ class DaemonLink:
         thread: PublisherThread,
         token: Token | None,
         credentials: grpc.ChannelCredentials | None,
-        tls_name: str | None,
         tls_terms: TlsTerms | None = None,
     ) -> None:
         """
         :param thread: the thread on which the coroutines of this object run. Its publishers send on it, too.
         :param token: the token for the gRPC port; ``None``: send none.
         :param credentials: the TLS credentials; ``None``: no TLS.
-        :param tls_name: the name that the daemon's certificate must have; ``None``: the host of ``target``.
         :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
         """
         self.target = target
         self._thread = thread
         self._token = token
         self._credentials = credentials
-        self._tls_name = tls_name
         self.tls_advice = TlsAdvice(tls_terms, credentials)
         self._describing = asyncio.Semaphore(_MAX_DESCRIBING)
         # Only the success of the call counts, so it asks about a name that no node has.
@@ -77,7 +74,6 @@ class DaemonLink:
             thread=self._thread,
             token=self._token,
             credentials=self._credentials,
-            tls_name=self._tls_name,
             tls_advice=self.tls_advice,
             # 0 means that no time is sent. The daemon would take the watcher's time for the clock of the node.
             now_ms=lambda: 0,
@@ -101,5 +97,4 @@ class DaemonLink:
                 name=name,
                 token=self._token,
                 credentials=self._credentials,
-                tls_name=self._tls_name,
             )

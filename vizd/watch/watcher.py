@@ -52,22 +52,20 @@ class Watcher:
         target: str,
         token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
-        tls_name: str | None = None,
         resolve: Resolver = resolve_host,
         last_addresses: LastAddresses | None = None,
         tls_terms: TlsTerms | None = None,
     ) -> None:
         """
         :param addresses: the entries of ``--watch``.
-        :param target: the daemon's gRPC port. ``token``, ``credentials`` and ``tls_name`` are for this port, as in
-            ``Publisher``.
+        :param target: the daemon's gRPC port. ``token`` and ``credentials`` are for this port, as in ``Publisher``.
         :param resolve: finds the IP addresses of the entries.
         :param last_addresses: keeps these for the next start; ``None``: they are not kept.
         :param tls_terms: for the advice after a mistake with TLS; ``None``: no advice.
         """
         self._entries = addresses
         self._thread = PublisherThread("vizd-watch")
-        self._link = DaemonLink(target, self._thread, token, credentials, tls_name, tls_terms)
+        self._link = DaemonLink(target, self._thread, token, credentials, tls_terms)
         self._resolve = resolve
         self._last_addresses = last_addresses
 

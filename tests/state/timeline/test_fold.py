@@ -116,8 +116,10 @@ class Case(SynchronousTestCase):
         self.reset()
 
     def reset(self, **bounds: int) -> None:
+        for name, value in bounds.items():
+            self.patch(Timeline, name, value)
         self.coverage = Coverage()
-        self.timeline = Timeline(self.coverage, **bounds)
+        self.timeline = Timeline(self.coverage)
         self.windows = Windows()
         self.model = Model(self.coverage)
 
@@ -384,7 +386,7 @@ class BoundsTests(Case):
     """Invented ids and many events do not exceed the limits."""
 
     def test_beyond_the_limit_new_nodes_are_left_out_and_the_answer_is_truncated(self) -> None:
-        self.reset(max_nodes=3)
+        self.reset(MAX_NODES=3)
         self.fold(1_000, *(window_event("Wal.Fsync", node=node) for node in range(1, 6)))
         self.fold(2_000, *(window_event("Swim.Alive", node=node) for node in range(1, 6)))
         answer = self.ask()
@@ -393,7 +395,7 @@ class BoundsTests(Case):
         self.assertEqual(answer["counts"]["wal"], [5, 0], "the counts include all nodes")
 
     def test_a_publishing_node_replaces_one_that_does_not_publish(self) -> None:
-        self.reset(max_nodes=3)
+        self.reset(MAX_NODES=3)
         self.fold(1_000, *(window_event("Wal.Fsync", node=node, ms=5) for node in range(1, 6)))
         self.fold(2_000, window_event("Wal.Fsync", node=9, ms=7), marks=[mark(9, connected=True)])
         self.fold(3_000, window_event("Wal.Fsync", node=9, ms=7), marks=[mark(9, connected=None)])
@@ -405,7 +407,7 @@ class BoundsTests(Case):
             self.assertEqual(longest_ms[node], [5, None, None, 6])
 
     def test_the_memory_is_bounded(self) -> None:
-        self.reset(max_bytes=60_000)
+        self.reset(MAX_BYTES=60_000)
         values = [window_event("Wal.Fsync", node=node, ms=1 << bit) for bit in range(15) for node in (1, 2)]
         for second in range(2_000):
             self.fold(second * 1_000, *values)

@@ -80,7 +80,8 @@ class CoverageEndpointTests(SynchronousTestCase):
             self.assertTrue(answer.json["error"]["message"].startswith(f"{name}: "), answer.json)
 
     def test_too_many_nodes_are_reported_as_truncated(self) -> None:
-        self.serve(Coverage(max_nodes=1))
+        self.patch(Coverage, "MAX_NODES", 1)
+        self.serve(Coverage())
         self.fold(1_000, mark(1, connected=True), mark(2, connected=True))
         told = self.get().json
         self.assertEqual(([each["node"] for each in told["nodes"]], told["truncated"]), ([1], True))

@@ -196,15 +196,13 @@ class _MergeSource:
         return Slice(events.facets[:end], events.fragments[:end], events.ends_ms[:end])
 
 
-def slices_oldest_first(
-    view: View, count: int = SLICE_ENTRIES, matching: MatchingRows | None = None
-) -> Iterator[Slice]:
+def slices_oldest_first(view: View, matching: MatchingRows | None) -> Iterator[Slice]:
     """Yield the newest event of each key, the oldest of these events first. Slices can be empty.
 
-    Each step reads at most ``count`` entries of each class. Only the entries that the step reads are copied, so a view
-    of any size needs little memory. ``matching`` is as for ``View.slices``.
+    Each step reads at most ``SLICE_ENTRIES`` entries of each class. Only the entries that the step reads are copied, so
+    a view of any size needs little memory. ``matching`` is as for ``View.slices``.
     """
-    sources = [_MergeSource(_ChainReader(chain, view.position.seq, count, matching)) for chain in view.chains]
+    sources = [_MergeSource(_ChainReader(chain, view.position.seq, SLICE_ENTRIES, matching)) for chain in view.chains]
     while True:
         sources = [source for source in sources if source.refill()]
         if not sources:

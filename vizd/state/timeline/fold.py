@@ -45,8 +45,8 @@ class Timeline:
 
     Each window must be folded into ``coverage`` first. ``series.TIERS`` defines the resolution. There are two bounds:
 
-    - Beyond ``max_nodes``, a new node is left out. If it publishes, it replaces a node that others only report about.
-    - If a node exceeds an equal share of ``max_bytes``, or ``LivenessHistory.MAX``, its oldest values are deleted.
+    - Beyond ``MAX_NODES``, a new node is left out. If it publishes, it replaces a node that others only report about.
+    - If a node exceeds an equal share of ``MAX_BYTES``, or ``LivenessHistory.MAX``, its oldest values are deleted.
 
     :ivar coverage: the coverage of the same log.
     :ivar counts: the number of events by type, as records for ``unpack_counts``.
@@ -59,8 +59,6 @@ class Timeline:
     def __init__(
         self,
         coverage: Coverage,
-        max_nodes: int = MAX_NODES,
-        max_bytes: int = MAX_BYTES,
         is_member: Callable[[int], bool] = lambda node: True,
         disk_lasts_s: Callable[[int, int], int | None] = lambda node, second: None,
     ) -> None:
@@ -72,11 +70,10 @@ class Timeline:
         self._is_member = is_member
         self._disk_lasts_s = disk_lasts_s
         self.counts = Series(merge_counts)
-        self._max_bytes = max_bytes
         self._oldest_ms: int | None = None
         self.newest_ms = 0
 
-        self._node_table = NodeTable(max_nodes)
+        self._node_table = NodeTable(self.MAX_NODES)
         self._indexes_to_compact: deque[int] = deque()
         """The nodes that have not had their turn in the current round."""
         self._left_out_s: int | None = None
@@ -238,7 +235,7 @@ class Timeline:
         node.readings.compact(second, oldest_s)
         node.reports.compact(second, oldest_s)
         node.liveness.trim(oldest_s)
-        max_bytes = self._max_bytes // len(self.nodes)
+        max_bytes = self.MAX_BYTES // len(self.nodes)
         has_lost_reports = node.reports.shrink_to(max_bytes // 2)
         has_lost_readings = node.readings.shrink_to(max_bytes - node.reports.memory_bytes)
         has_lost_liveness = node.liveness.shrink()
