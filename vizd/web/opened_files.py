@@ -9,10 +9,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, BinaryIO, Protocol
 
-from twisted.application.service import Service
+from twisted.application.internet import TimerService
 from twisted.internet.defer import Deferred, gatherResults
 from twisted.internet.interfaces import IReactorTime
-from twisted.internet.task import LoopingCall
 from twisted.web.server import Request
 
 from vizd.diagnosis.archive.catalog import Entry, FileSpan
@@ -70,7 +69,7 @@ class _Opened:
     is_used: bool = True
 
 
-class OpenedFiles(Service):
+class OpenedFiles(TimerService):
     """The files of the archive that are in memory. They are loaded on request, one after the other."""
 
     name = "opened files"
@@ -79,21 +78,16 @@ class OpenedFiles(Service):
         self, archive: Archive, open_file: Callable[[BinaryIO], Awaitable[ServedFile]], reactor: IReactorTime
     ) -> None:
         """:param open_file: loads a file; raises ``ValueError`` if nothing of it can be read."""
+        super().__init__(_IDLE_S, self._close_idle)
+        self.clock = reactor
         self.archive = archive
         self._open_file = open_file
         # The least recently used file is first.
         self._opened: OrderedDict[_Key, _Opened] = OrderedDict()
         self._lock = IterativeLock()
-        self._checks = LoopingCall(self._close_idle)
-        self._checks.clock = reactor
-
-    def startService(self) -> None:
-        super().startService()
-        self._checks.start(_IDLE_S, now=False)
 
     def stopService(self) -> Deferred[Any]:
         super().stopService()
-        self._checks.stop()
         return gatherResults([self._close(key) for key in list(self._opened)])
 
     def _close(self, key: _Key) -> Deferred[Any]:

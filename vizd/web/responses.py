@@ -5,7 +5,7 @@ says when the next one may be made. The functions after it make and write the sl
 """
 
 from collections.abc import Iterable, Iterator
-from itertools import islice
+from itertools import batched
 from typing import Any
 
 import msgspec
@@ -88,9 +88,8 @@ def json_items(items: Iterable[Any], per_slice: int = 1) -> Iterator[bytes]:
 
     :param per_slice: the number of items in a slice. Choose it so that a slice takes less than 1 ms.
     """
-    remaining = iter(items)
     separator = b""
-    while next_items := list(islice(remaining, per_slice)):
+    for next_items in batched(items, per_slice, strict=False):
         encoded_array = msgspec.json.encode(next_items)
         yield separator + encoded_array.removeprefix(b"[").removesuffix(b"]")
         separator = b","

@@ -6,7 +6,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from itertools import compress, islice
+from itertools import batched, compress
 from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
@@ -291,9 +291,8 @@ def _state_slices(
 
 def _event_items(view: View, event_filter: Filter) -> Iterator[bytes]:
     """Yield the events of ``view`` that pass the filter, as the items of a JSON array."""
-    view_slices = view.slices()
     separator = b""
-    while next_slices := list(islice(view_slices, _VIEW_SLICES_PER_TURN)):
+    for next_slices in batched(view.slices(), _VIEW_SLICES_PER_TURN, strict=False):
         fragments: list[bytes] = []
         for entries in next_slices:
             # This runs for each event. A facet is what a filter tests, and ``matches`` has the result for each facet.
