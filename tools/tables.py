@@ -145,10 +145,11 @@ def _message_fields(message: type) -> Rows:
 
 
 def _answer_fields(answer: type) -> Rows:
-    """Yield the fields of an answer, without those inside ``stale``, which the table of the summary has."""
-    properties = schema_of(answer)["properties"]
-    stale = {"description": "as in the [summary](#incidents)"}
-    return _fields(properties | {"stale": stale})
+    """Yield the fields of an answer, without those inside ``stale`` and ``unrecorded``, which other sections have."""
+    properties = schema_of(answer)["properties"] | {"stale": {"description": "as in the [summary](#incidents)"}}
+    if "unrecorded" in properties:
+        properties["unrecorded"] = {"description": "as for [all paths](#rules-for-all-paths)"}
+    return _fields(properties)
 
 
 TABLES: dict[str, Callable[[], str]] = {
