@@ -153,6 +153,15 @@ class OldConfirmationTests(SynchronousTestCase):
         cluster.apply(10, 1, 2)
         self.assertEqual(cluster.titles(), ["CRITICAL: Node 3 died."])
 
+    def test_a_long_gap_in_its_stream_does_not_make_it_a_freeze(self) -> None:
+        cluster = next(self.clusters())
+        cluster.apply(15, 1, 2)
+        cluster.fall_silent(3)
+        cluster.wait(7)
+        cluster.reconnect(3)
+        cluster.wait(10)
+        self.assertEqual(cluster.verdicts(), ALL_UP | {3: "partitioned"})
+
     def test_it_is_kept_while_the_cluster_is_idle_and_one_write_decides(self) -> None:
         cluster = next(self.clusters())
         cluster.wait(200)
