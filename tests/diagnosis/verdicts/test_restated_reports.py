@@ -155,6 +155,7 @@ class OldConfirmationTests(SynchronousTestCase):
 
     def test_a_long_gap_in_its_stream_does_not_make_it_a_freeze(self) -> None:
         cluster = next(self.clusters())
+        cluster.report("Alive", [3], [3])
         cluster.apply(15, 1, 2)
         cluster.fall_silent(3)
         cluster.wait(7)
