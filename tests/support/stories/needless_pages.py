@@ -27,6 +27,7 @@ _LATE_STOP_S = 20
 _BLOCKED_S = 12
 _TOPICS_OF_UNKNOWN = {
     Kind.FREEZE: Topic.ABSENCE,
+    Kind.WOKEN_PROCESS: Topic.ABSENCE,
     Kind.HANGING_DISK: Topic.HANGING_DISK,
     Kind.HANGING_START: Topic.ABSENCE,
 }
@@ -89,6 +90,9 @@ def explain_rings(story: Story, outcome: Outcome, duties: list[Duty]) -> Iterato
         elif unsilenced:
             cause = min(losses or named or unsilenced, key=lambda cause: max(each.span.to_s for each in cause))
             causes.remove(cause)
+            # A node that outlasts its silence rings, also if it has failed together with one that has rung.
+            if silenced := [each for each in cause if each.nodes and story.is_silenced(ring.at_s, each.nodes)]:
+                causes.append(silenced)
             is_doubtful = all(reason.doubt for each in unsilenced for reason in each)
             yield ring, cause[0].doubt if is_doubtful else None
         elif story.is_silenced(ring.at_s):
@@ -160,7 +164,9 @@ def _first_names_node(story: Story, ring: Ring, earlier: list[Ring]) -> bool:
     """An outage can page before the events show which node has failed. That node needs an alert, too."""
     open_alerts = [each for each in earlier if each.is_open(ring.at_s)]
     for fault in story.faults:
-        if fault.kind not in _TOPICS_OF_UNKNOWN or not fault.span.has(ring.at_s):
+        # The machine of a woken process is frozen only until its node has moved.
+        span = _harms_of(fault)[0].span
+        if fault.kind not in _TOPICS_OF_UNKNOWN or not span.has(ring.at_s):
             continue
         # The outage can be over before a start counts as hanging.
         if not any(each.at_s >= fault.at_s and names(each.told, OUTAGE) for each in earlier):
