@@ -19,6 +19,15 @@ class TwinTests(FaultCase):
         _, outage = self.titles(outcome)
         self.assertIn("a second node 2 has taken its number", outage)
 
+    def test_so_does_one_beside_a_start_that_hangs(self) -> None:
+        outcome = self.play(Fault(Kind.HANGING_START, 5, {1: 50}), Fault(Kind.TWIN, 6, {2: 50}))
+        self.assertIn("a second node 2 has taken its number", self.titles(outcome)[0])
+
+    def test_an_earlier_loss_does_not_let_its_page_go_out_before_the_outage_is_counted(self) -> None:
+        twin = Fault(Kind.TWIN, 47, {6: 90}, has_other_name=True)
+        faults = Fault(Kind.LOST_WRITE, 45, {6: 46}), twin, Fault(Kind.FREEZE, 56, {1: 88.5})
+        self.assertEqual(len(self.play(*faults, nodes=6, seed=83008).rings), 3)
+
     def test_a_twin_pages_when_a_node_that_restarts_confirms_the_death(self) -> None:
         unnoticed = Fault(Kind.LEAVE, 5, {4: 10}), Fault(Kind.TWIN, 15, {4: 160})
         faults = *unnoticed, Fault(Kind.CRASH, 110, {3: 112})

@@ -205,9 +205,17 @@ class Notice(msgspec.Struct):
             self.known.faults |= losses
             self._add_reports(losses)
 
+    @property
+    def has_new_loss(self) -> bool:
+        """Whether its newest page reports a loss."""
+        return any(report.fault.is_loss and report == self._report_of(report.fault) for report in self.reports)
+
+    def _report_of(self, fault: Fault) -> Report:
+        return Report(fault, f"{self.id} {self.pages}")
+
     def _add_reports(self, faults: Collection[Fault]) -> None:
         earlier = (report for report in self.reports if report.fault not in faults)
-        self.reports = frozenset([*earlier, *(Report(fault, f"{self.id} {self.pages}") for fault in faults)])
+        self.reports = frozenset([*earlier, *map(self._report_of, faults)])
 
     def _drop_ended_reports(self) -> None:
         """Keep a receiver that was down from being paged for a fault that is over."""

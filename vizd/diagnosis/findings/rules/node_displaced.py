@@ -121,13 +121,13 @@ class NodeDisplaced(Rule):
         # An outage pages before Swim confirms a death. A mere risk does not.
         if not (status.is_stopped or self._is_displaced(node)):
             return False
-        stalled = self.cluster.shards.evidence[status.shard].stalled
-        return any(other in stalled or self._has_failed(other) for other in status.replicas if other != node)
+        shard = self.cluster.shards.evidence[status.shard]
+        return any(other in shard.stalled or self._has_failed(other) for other in shard.nodes - {node})
 
     def _has_failed(self, node: int) -> bool:
         members = self.cluster.members
         disks = self.cluster.shards.disks
-        is_missing = not (members.is_up(node) or members.is_interrupted(node))
+        is_missing = members.deaths.is_held_dead(node) or not (members.is_up(node) or members.is_interrupted(node))
         return is_missing or disks.has_bad_probe(node) or disks.has_stopped(node)
 
     def _may_be_starting(self, node: int) -> bool:
