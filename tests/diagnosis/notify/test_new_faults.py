@@ -67,6 +67,12 @@ class RepairTests(FaultCase):
 
 
 class ReturningFaultTests(FaultCase):
+    def test_a_node_that_was_away_only_while_a_page_waited_is_not_known(self) -> None:
+        unnamed = Fault(Kind.FREEZE, 10, {1: 75, 2: 75}), Fault(Kind.CRASH, 12.5, {5: 14})
+        first, second = self.titles(self.play(*unnamed, Fault(Kind.CRASH, 40, {5: 75}), nodes=7))
+        self.assertEqual(first, "Nodes 1 and 2 do not answer.")
+        self.assertIn("Node 5 died", second)
+
     def test_a_short_second_outage_of_the_same_nodes_does_not_ring(self) -> None:
         outcome = self.play(Fault(Kind.CRASH, 10, {2: 25, 3: 25}), Fault(Kind.CRASH, 40, {2: 50, 3: 50}))
         self.assertEqual(len(outcome.rings), 1)

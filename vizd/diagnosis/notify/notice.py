@@ -183,6 +183,9 @@ class Notice(msgspec.Struct):
         :param since_s: the time of the previous tick, since which the news may have waited.
         """
         news = self.known.follow(incident, circumstances)
+        if self.held_s is not None and not self.is_ending:
+            # The page that waits will not name a fault that is over. So its return has to be news.
+            self.known.faults -= self._newest_faults & dict(self.known.ends_ms).keys()
         self._drop_ended_reports()
         if news and self.held_s is None:
             self.held_s = since_s
@@ -208,7 +211,11 @@ class Notice(msgspec.Struct):
     @property
     def has_new_loss(self) -> bool:
         """Whether its newest page reports a loss."""
-        return any(report.fault.is_loss and report == self._report_of(report.fault) for report in self.reports)
+        return any(fault.is_loss for fault in self._newest_faults)
+
+    @property
+    def _newest_faults(self) -> set[Fault]:
+        return {report.fault for report in self.reports if report == self._report_of(report.fault)}
 
     def _report_of(self, fault: Fault) -> Report:
         return Report(fault, f"{self.id} {self.pages}")
