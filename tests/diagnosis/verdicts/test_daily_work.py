@@ -109,6 +109,19 @@ class PlannedStopTests(Case):
         self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 3 has left."])
 
 
+class MoveTests(SynchronousTestCase):
+    def test_a_planned_stop_need_not_include_a_replica_that_has_just_moved_away(self) -> None:
+        cluster = NotifiedCluster(5, 3, leaders=[], has_storage=False)
+        cluster.open_shards(1, 2, 3)
+        cluster.send(*(cluster.election(1, shard, 1) for shard in cluster.shards))
+        cluster.write(70, 1, 2, 3)
+        cluster.open_shards(4)
+        cluster.write(6, 1, 2, 4)
+        cluster.leave(1, 2, 4, 5)
+        cluster.wait(20)
+        self.assertEqual(cluster.titles(), [])
+
+
 class ElectionTests(Case):
     def test_an_election_that_an_isolated_node_wins_ends_the_partition(self) -> None:
         self.cluster.partition([3], [1, 2])

@@ -54,6 +54,16 @@ class ProbeTests(SynchronousTestCase):
         self.probe(10)
         self.assertEqual(self.cluster.rules(), {"disk-full"})
 
+    def test_a_disk_that_fails_now_and_then_does_not_excuse_it_for_ever(self) -> None:
+        self.cluster.write(5, 1, 2, 3)
+        for _ in range(8):
+            self.probe(1, "DiskProbeFailed", node=3, full=True)
+            self.probe(1)
+            self.cluster.write(3, 1, 2)
+        self.cluster.kill(2)
+        self.probe(1)
+        self.assertEqual(self.cluster.reasons(), {"stalled": 12})
+
     def test_a_probe_of_eight_seconds_wakes_nobody(self) -> None:
         self.probe(5)
         for second in range(1, 9):

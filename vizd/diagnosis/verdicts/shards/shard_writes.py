@@ -167,8 +167,10 @@ class WritesJudge:
 
     def _stopping(self, shard: Shard, quorum: Quorum) -> set[int]:
         """Return the nodes that a planned stop of a shard has to include."""
-        # A replica that stores nothing may have moved, and is no voter. But it may also have failed.
-        return {*quorum.voters, *filter(self._members.is_talking, shard.group.replicas)}
+        # A replica that stores nothing is no voter, because it may have moved. A move adds another replica first.
+        has_moving_replica = len(shard.group.replicas) > quorum.size
+        has_stayed = self._disks.has_bad_probe if has_moving_replica else self._members.is_talking
+        return {*quorum.voters, *filter(has_stayed, shard.group.replicas)}
 
     def _have_all_left(self, shard: Shard, quorum: Quorum) -> bool:
         statuses = self._statuses.nodes

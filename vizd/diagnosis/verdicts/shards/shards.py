@@ -163,10 +163,10 @@ class Shards:
     def process_probe(self, event: Event) -> None:
         """Process an event of a disk probe."""
         node = event.subject_node
-        had_failed = self.disks.has_bad_probe(node)
+        is_explained = self.disks.has_stopped_with_disk(node)
         self.disks.probes.process_event(event, shard_count=len(self.of_node(node)))
         # The disk explains the writes that the node has missed so far. Without clients, nothing would clear it of them.
-        if had_failed and not self.disks.has_bad_probe(node):
+        if is_explained and not self.disks.has_bad_probe(node):
             self.disks.excuse_missed_writes(node)
             self._fsyncs.excuse_missed_writes(node)
 

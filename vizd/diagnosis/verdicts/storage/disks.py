@@ -120,6 +120,15 @@ class Disks:
         """Return whether the probe of a node hangs or can't write. That explains why the node reports no writes."""
         return self.probes.state(node) == HANGING or self.has_errors(node)
 
+    def has_stopped_with_disk(self, node: int) -> bool:
+        """Return whether the probe of a node is bad, and the node stored writes until it failed.
+
+        A disk that fails again and again explains only its first time without fsyncs.
+        """
+        if node not in self.evidence or not self.has_bad_probe(node):
+            return False
+        return self.evidence[node].fsync_ms >= self.probes.evidence[node].since_ms - _CURRENT_AFTER_MS
+
     def is_blocked(self, node: int, fsync_s: int) -> bool:
         """Return whether a node is ``BLOCKED``, and one of its replicas had writes until then.
 
