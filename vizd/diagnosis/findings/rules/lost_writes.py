@@ -7,6 +7,7 @@ import msgspec
 from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Wording
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
+from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.storage.span import Engine, subject_of
 
@@ -109,8 +110,10 @@ class WritesLost(Rule):
         engine = event.engine
         now_ms = self.cluster.time.now_ms
         counts = self._valid_counts(engine)
-        if not counts.overdue_ms and now_ms - counts.noted_ms >= _NOTICED_MS:
-            counts.usual, counts.noted, counts.noted_ms = counts.noted, counts.open, now_ms
+        # After a pause of the daemon, the reports from before the overdue write arrive late.
+        at_ms = event_time_ms(event, self.cluster.members, now_ms)
+        if not counts.overdue_ms and at_ms - counts.noted_ms >= _NOTICED_MS:
+            counts.usual, counts.noted, counts.noted_ms = counts.noted, counts.open, at_ms
         if event.data.get("count"):
             counts.overdue_ms = counts.overdue_ms or now_ms
             counts.lowest = None
