@@ -230,6 +230,10 @@ def _returns_of_disk(story: Story, fault: Fault) -> Iterator[_Reason]:
                 yield _Reason(Span(absence.to_s, repair_s), frozenset({node}))
 
 
+def _is_away(story: Story, node: int, at_s: float) -> bool:
+    return any(absence.has(at_s) for absence in story.absences_of(node))
+
+
 def _is_only_silenced_by_node(story: Story, fault: Fault) -> bool:
     at_s = fault.at_s + _TOGETHER_S
     return not story.is_silenced(at_s) and any(story.is_silenced(at_s, frozenset({node})) for node in fault.nodes)
@@ -253,6 +257,9 @@ def _reasons_of(story: Story, fault: Fault) -> _Cause:
     doubt = Doubt.UNSEEN_NODE if fault.kind is Kind.LEAVE else None
     within_s = HANGING_START_S if fault.kind is Kind.HANGING_START else PAGE_S
     spans = {node: Span(fault.at_s, repair_s) for node, repair_s in fault.repairs_s.items()}
+    if fault.kind in (Kind.HANGING_DISK, Kind.FULL_DISK):
+        # The disk of a node that is away shows only when the node returns.
+        spans = {node: span for node, span in spans.items() if not _is_away(story, node, fault.at_s)}
     return [_Reason(span, frozenset({node}), doubt, within_s) for node, span in spans.items()]
 
 
