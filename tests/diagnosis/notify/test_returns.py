@@ -13,6 +13,12 @@ class TwinTests(FaultCase):
         outcome = self.play(Fault(Kind.TWIN, 5, {2: 45}), Fault(Kind.CRASH, 15, {1: 45}), nodes=5)
         _, outage = self.titles(outcome)
         self.assertIn("a second node 2 has taken its number", outage)
+        self.assertEqual(outcome.chat[-1].title, "ENDED: Another process had taken the number of node 2; node 1 died.")
+
+    def test_so_does_one_whose_shards_turn_out_to_be_only_at_risk(self) -> None:
+        faults = Fault(Kind.TWIN, 45, {2: 105}), Fault(Kind.FREEZE, 70.5, {3: 105, 4: 105})
+        [title] = self.titles(self.play(*faults, nodes=5, seed=84142))
+        self.assertIn("a second node 2 has taken its number", title)
 
     def test_so_does_one_beside_a_full_disk(self) -> None:
         outcome = self.play(Fault(Kind.TWIN, 5, {2: 45}), Fault(Kind.FULL_DISK, 15, {1: 45}))
@@ -21,7 +27,7 @@ class TwinTests(FaultCase):
 
     def test_so_does_one_beside_a_start_that_hangs(self) -> None:
         outcome = self.play(Fault(Kind.HANGING_START, 5, {1: 50}), Fault(Kind.TWIN, 6, {2: 50}))
-        self.assertIn("a second node 2 has taken its number", self.titles(outcome)[0])
+        self.assertIn("a second node 2 has taken its number", outcome.rings[0].told.text)
 
     def test_an_earlier_loss_does_not_let_its_page_go_out_before_the_outage_is_counted(self) -> None:
         twin = Fault(Kind.TWIN, 47, {6: 90}, has_other_name=True)
@@ -67,6 +73,12 @@ class PauseTests(FaultCase):
         start = Fault(Kind.HANGING_START, 10, {3: 100})
         outcome = self.play(start, downtimes=(Span(8, 22),), daemon_fault=DaemonFault.FREEZE)
         self.assertEqual(self.titles(outcome), ["Node 3 is down: its start hangs."])
+
+    def test_a_write_that_is_lost_just_before_the_daemon_freezes_pages(self) -> None:
+        for lost_s in 17, 19, 21:
+            loss = Fault(Kind.LOST_WRITE, lost_s, {2: lost_s + 1})
+            outcome = self.play(loss, downtimes=(Span(lost_s + 4, lost_s + 12),), daemon_fault=DaemonFault.FREEZE)
+            self.assertEqual(len(outcome.rings), 1)
 
     def test_a_death_pages_after_a_false_alarm_about_a_node_that_was_slow_to_reconnect(self) -> None:
         faults = Fault(Kind.STALL, 45, {1: 94}), Fault(Kind.PARTITION, 52.5, {3: 77.5, 4: 77.5})

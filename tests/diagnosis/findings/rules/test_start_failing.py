@@ -189,6 +189,13 @@ class TwinTests(DeathTests):
         self.restart()
         self.cluster.open_shards(3)
 
+    def test_a_deploy_that_swim_has_not_noticed_is_not_blamed_for_a_later_partition(self) -> None:
+        self.take_over()
+        self.cluster.wait(90)
+        self.cluster.partition([3], [1, 2])
+        self.cluster.wait(30)
+        self.assertEqual(self.cluster.titles(), [])
+
     def test_a_twin_that_works_in_its_own_cluster_hides_no_death(self) -> None:
         self.take_over()
         self.cluster.send(self.cluster.applied(3, age_ms=3_000))

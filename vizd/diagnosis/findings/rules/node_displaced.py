@@ -3,7 +3,7 @@
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from collections.abc import Container
+from collections.abc import Container, Iterable
 
 from vizd.diagnosis.findings.rule import Guidance, Rule, Wording, after_s
 from vizd.diagnosis.findings.traits import Traits
@@ -79,7 +79,8 @@ class NodeDisplaced(Rule):
             return
         # ``status.replicas`` lacks a process that has not opened the shard.
         for node in sorted(self.cluster.shards.evidence[status.shard].nodes):
-            if self._may_be_displaced(node) and not self._is_urgent(node) and self._shares_outage(node, status):
+            is_waiting = self._may_be_displaced(node) and not self._is_urgent(node)
+            if is_waiting and self._shares_outage(node, [status.shard]):
                 self._judge_node(node)
 
     def _judge_node(self, node: int) -> None:
@@ -87,17 +88,15 @@ class NodeDisplaced(Rule):
         if not self._may_be_displaced(node):
             self.cases.end_condition(subject)
             return
-        statuses = self.cluster.statuses.shards
-        troubled = self.cluster.shards.find_troubled([node])
-        shares_outage = any(self._shares_outage(node, statuses[shard]) for shard in troubled)
+        # The page about an outage has to name its cause. Otherwise this finding would ring a second time.
+        is_urgent = self._is_urgent(node) or self._shares_outage(node, self.cluster.shards.find_troubled([node]))
         if former := self._missing_owner(node):
             self._report_rival(node, former)
-        elif shares_outage or self._is_displaced(node):
+        elif is_urgent or self._is_displaced(node):
             self._report_twin(node)
         else:
             self.cases.end_condition(subject)
-        # The page about the outage has to name its cause. Otherwise this finding would ring a second time.
-        if shares_outage:
+        if is_urgent:
             self.cases.skip_wait(subject)
 
     def _missing_owner(self, node: int) -> str | None:
@@ -116,13 +115,14 @@ class NodeDisplaced(Rule):
         case = self.cases.get({"node": node})
         return case is not None and (case.is_urgent or self.cases.is_problem(case.subject))
 
-    def _shares_outage(self, node: int, status: ShardStatus) -> bool:
-        """Return whether a shard in trouble lacks a node and a further replica. A deploy stops only one."""
+    def _shares_outage(self, node: int, troubled: Iterable[int]) -> bool:
+        """Return whether one of some shards in trouble lacks a node and a further replica. A deploy stops only one."""
         # An outage pages before Swim confirms a death. A mere risk does not.
-        if not (status.is_stopped or self._is_displaced(node)):
-            return False
-        shard = self.cluster.shards.evidence[status.shard]
-        return any(other in shard.stalled or self._has_failed(other) for other in shard.nodes - {node})
+        if not self._is_displaced(node):
+            troubled = (shard for shard in troubled if self.cluster.statuses.shards[shard].is_stopped)
+        shards = [self.cluster.shards.evidence[shard] for shard in troubled]
+        others = {replica for shard in shards for replica in shard.nodes} - {node}
+        return any(shard.stalled - {node} for shard in shards) or any(map(self._has_failed, others))
 
     def _has_failed(self, node: int) -> bool:
         members = self.cluster.members

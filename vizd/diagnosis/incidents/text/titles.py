@@ -196,22 +196,23 @@ def present_text(cluster: Cluster, cause: Cause, affected: AffectedShards) -> Te
     text = _present_problems(cluster.members.labels, rule, problems, affected)
     if not rule.traits.is_of_missing_node:
         return text
-    return text._replace(title="; ".join([text.title, *_further_nodes(cause, problems, cluster.members.labels)]))
+    further = _further_nodes(cause, problems, cluster.members.labels, is_past=False)
+    return text._replace(title="; ".join([text.title, *further]))
 
 
-def _further_nodes(cause: Cause, named: Sequence[Problem], labels: Labels) -> Iterator[str]:
+def _further_nodes(cause: Cause, named: Sequence[Problem], labels: Labels, *, is_past: bool) -> Iterator[str]:
     """Yield the clauses about the other nodes that are down, for a title that names some by the wording of a rule."""
     named_nodes = nodes_of(named)
     for rule, problems in group_by_rule(each for each in cause.problems if each.traits.explains_absence):
         further = [problem for problem in problems if problem.node not in named_nodes]
         named_nodes |= nodes_of(further)
         if further:
-            yield problem_clause(rule.wording.title, further, labels)
+            yield problem_clause(rule.wording.ended if is_past else rule.wording.title, further, labels)
     absences = [
         each for each in cause.absences if each.node not in named_nodes and each.kind not in (PARTITIONED, LEFT)
     ]
     if absences:
-        yield absence_clause(absences, (), labels, is_past=False)
+        yield absence_clause(absences, (), labels, is_past=is_past)
 
 
 def _present_absences(
@@ -397,8 +398,11 @@ def past_text(cluster: Cluster, record: Record, cause: Cause, *, impact: Sequenc
     wording = RULES_BY_NAME[cause.rule].wording
     longest = max(problems, key=length_ms)
     rest = wording.over if all(problem.has_kept_data for problem in problems) else wording.ended_rest
+    title = problem_clause(wording.ended, problems, labels)
+    if RULES_BY_NAME[cause.rule].traits.is_displacement:
+        title = "; ".join([title, *_further_nodes(cause, problems, labels, is_past=True)])
     return Text(
-        title=problem_clause(wording.ended, problems, labels),
+        title=title,
         rest=impact or [problem_clause(rest, problems, labels)],
         since_ms=longest.from_ms,
         lasted_ms=length_ms(longest),

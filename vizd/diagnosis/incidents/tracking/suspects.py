@@ -91,12 +91,16 @@ class Suspects:
 
     def _needed_nodes(self, status: ShardStatus, from_ms: int) -> Sequence[int]:
         """Return the nodes whose failure can explain that a shard has taken no writes since ``from_ms``."""
+        # The status lacks a process that has not opened the shard, such as a twin.
+        shard = self._cluster.shards.evidence[status.shard]
+        not_back = filter(self._cluster.members.deaths.is_awaiting_work, shard.nodes)
+        replicas = sorted({*status.replicas, *not_back})
         if status.writes_reason == "no-leader":
             # A replica that has been away for long has not kept the others from an election before.
             long_ago_ms = from_ms - TOGETHER_MS
-            absences = self._absences.of_nodes(status.replicas)
+            absences = self._absences.of_nodes(replicas)
             long_away = {absence.node for absence in absences if absence.end is None and absence.since_ms < long_ago_ms}
-            return [node for node in status.replicas if node not in long_away]
+            return [node for node in replicas if node not in long_away]
         if status.shard in self._cluster.shards.incomplete:
-            return sorted({*status.replicas, *self._away_nodes})
-        return status.replicas
+            return sorted({*replicas, *self._away_nodes})
+        return replicas

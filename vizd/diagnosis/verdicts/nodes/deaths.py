@@ -24,6 +24,8 @@ LOOP_STARTS = 2
 """So many failed starts speak against a node even if Swim does not confirm its death."""
 _MAX_TWINS = 8
 """So many refused processes of a node are kept, the newest. One wrong cluster has one."""
+_UNKNOWN_PROCESS = 0
+"""In place of an incarnation that is no longer known."""
 _SLOW_START_MS = 8_000
 """The shards count on a successor for this time, so that an ordinary restart changes no verdict about them."""
 _OVERDUE_MS = 15_000
@@ -219,6 +221,9 @@ class Deaths:
         elif node != event.node:
             self.note_activity(event.node, at_ms)
 
+        if event.kind == "Confirm" and node not in self.by_node and self._exposes_twin(event.node, node, at_ms):
+            taken_ms = self._members[node].process_ms
+            self.by_node[node] = Death(_UNKNOWN_PROCESS, ended_ms=taken_ms, died_ms=taken_ms, is_of_twin=True)
         death = self.by_node.get(node)
         if death is None or node == event.node or at_ms < death.ended_ms - DATING_MS or self.is_intruder(event.node):
             return
@@ -229,6 +234,18 @@ class Deaths:
             sightings = death.sightings.including(event.kind, at_ms)
             self.by_node[node] = replace(death, confirmed_ms=confirmed_ms, sightings=sightings)
             self._on_change(node)
+
+    def _exposes_twin(self, reporter: int, node: int, at_ms: int) -> bool:
+        """Return whether the confirmation of a node shows, however late, that a twin has taken its number.
+
+        The others may have ceased to probe the node. One that restarts probes it again, and does not reach the twin.
+        """
+        member = self._members.get(node)
+        witness = self._members.get(reporter)
+        if member is None or witness is None or member.stream != TALKING:
+            return False
+        may_be_twin = member.incarnation in member.twins_ms and not (member.written_ms or member.has_contact)
+        return may_be_twin and witness.process_ms > member.process_ms and witness.may_be_starting(at_ms)
 
     def is_intruder(self, node: int) -> bool:
         """Return whether a node may belong to another cluster, whose nodes see each other alive, too."""
@@ -280,6 +297,4 @@ class Deaths:
         if death.sightings.is_alive:
             return now_ms - max(death.sightings.alive_ms, member.process_ms) >= MISSED_MS
         has_started = member.stream == TALKING and not member.may_be_starting(now_ms)
-        # A node that restarts can still confirm the death, long after the others have ceased to probe it.
-        is_idle_twin = death.is_of_twin and not member.written_ms
-        return has_started and not (self.is_held_dead(node) or is_idle_twin) and death.failed_starts < LOOP_STARTS
+        return has_started and not self.is_held_dead(node) and death.failed_starts < LOOP_STARTS
