@@ -246,4 +246,5 @@ class ArchiveTests(ArchiveCase):
         self.pass_time(5)
         self.assertRegex(self.archive.disk.last_error, "notifications .* the file is damaged")
         self.start(later_ms=HOUR_MS)
-        self.assertEqual((file.read_bytes(), len(rows(self.served))), (content, 2))
+        self.assertEqual(file.read_bytes(), content)
+        self.assertEqual(rows(self.served), [("pager", "page", "sent"), ("pager", "end", "sent")])

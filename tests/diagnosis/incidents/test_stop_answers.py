@@ -150,7 +150,11 @@ class SimulatedTests(SynchronousTestCase):
         self.simulation.run(50)
         self.assertEqual(self.ask(1)["answer"], "yes")
         self.assertIn("Read back the keys that were written to shard 0 on node 1", advice_of(self.ask(1)))
-        self.assertNotIn("Read back", advice_of(self.ask(2)))
+        self.assertEqual(
+            advice_of(self.ask(2)),
+            "After SIGINT, NoriKV can take 30 s to elect another leader."
+            " SIGTERM has no such delay, but pages unless the node is silenced.",
+        )
 
 
 class ScriptedStopTests(ScriptedTests):
