@@ -34,7 +34,7 @@ from vizd.incident_file.chunks import (
     write_chunk,
     write_file_header,
 )
-from vizd.state.rounding import round_up
+from vizd.util.rounding import round_up
 from vizd.web.admission import Admission
 from vizd.web.file_export import write_file
 from vizd.web.site import Root

@@ -30,9 +30,9 @@ from vizd.events.json_layout import ts_of
 from vizd.state.codec import KeyframeCodec
 from vizd.state.node_clock import NodeClock
 from vizd.state.received_counts import ReceivedCounts
-from vizd.state.rounding import divide_up, round_down, round_up
 from vizd.state.snapshots import CopiedDict, Entries
 from vizd.state.time_spans import UNKNOWN_COUNT, CoverageSpan, CoverageSpans, merge_adjacent
+from vizd.util.rounding import divide_up, round_down, round_up
 
 __all__ = ["COMPLETE", "DISCONNECTED", "LOSSY", "Coverage", "RangeCoverage"]
 

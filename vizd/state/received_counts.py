@@ -4,7 +4,7 @@ from array import array
 from bisect import bisect_left, bisect_right
 
 from vizd.state.columns import pack_column, unpack_column
-from vizd.state.rounding import round_down
+from vizd.util.rounding import round_down
 
 __all__ = ["SLOT_MS", "ReceivedCounts"]
 

@@ -4,6 +4,8 @@ import re
 from collections.abc import Callable
 from decimal import Decimal
 
+from vizd.util.rounding import round_up
+
 __all__ = [
     "DAY_MS",
     "duration_text",
@@ -47,7 +49,7 @@ def duration_text(duration_ms: int) -> str:
 def upper_bound_text(duration_ms: int, format_duration: Callable[[int], str] = duration_text) -> str:
     """Return a duration rounded up, with a function that rounds down. A bound must not be less than the truth."""
     for unit_ms in 100, 1_000, 60_000, 3_600_000:
-        rounded_ms = duration_ms + -duration_ms % unit_ms
+        rounded_ms = round_up(duration_ms, unit_ms)
         shows_unit = format_duration(rounded_ms - 1) != format_duration(rounded_ms)
         if shows_unit:
             return format_duration(rounded_ms)

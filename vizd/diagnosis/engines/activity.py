@@ -15,7 +15,7 @@ import msgspec
 from vizd.eventlog.window import Window
 from vizd.events.facet import Facet, kind_table
 from vizd.state.packed_history import Chunk, PackedHistory, TimeRange, pack, unpack
-from vizd.state.rounding import round_down
+from vizd.util.rounding import round_down
 
 __all__ = ["PERIOD_MS", "Activity", "Period", "sum_of"]
 

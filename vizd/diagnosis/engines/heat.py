@@ -9,7 +9,7 @@ from vizd.diagnosis.engines.activity import PERIOD_MS, Activity, Period, sum_of
 from vizd.diagnosis.engines.outages import OutageReader, Outages
 from vizd.state.coverage import Coverage
 from vizd.state.packed_history import TimeRange
-from vizd.state.rounding import divide_up, round_down, round_up
+from vizd.util.rounding import divide_up, round_down, round_up
 
 __all__ = ["FSYNCS", "OPERATIONS", "HeatMap"]
 

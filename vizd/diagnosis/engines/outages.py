@@ -12,7 +12,7 @@ import msgspec
 from vizd.diagnosis.verdicts.status import FORGOTTEN, ShardStatus
 from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.state.packed_history import TimeRange, pack, unpack
-from vizd.state.rounding import round_down
+from vizd.util.rounding import round_down
 
 __all__ = ["OutageReader", "Outages"]
 

@@ -18,7 +18,7 @@ from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
 from vizd.events.json_layout import duration_of, fsync_tail_slice
 from vizd.state.coverage import COMPLETE, DISCONNECTED, Coverage
-from vizd.state.rounding import divide_up
+from vizd.util.rounding import divide_up
 
 __all__ = ["ShardStorage", "ShardTable"]
 

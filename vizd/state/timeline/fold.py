@@ -16,7 +16,6 @@ from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import kind_table
 from vizd.state.coverage import Coverage
-from vizd.state.rounding import divide_up
 from vizd.state.timeline.counts import merge_counts, pack_counts
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
@@ -25,6 +24,7 @@ from vizd.state.timeline.open_values import OpenValues
 from vizd.state.timeline.reports import Report, sum_of_reports
 from vizd.state.timeline.series import Series, finest_width_s
 from vizd.state.timeline.steps import Steps, steps_of
+from vizd.util.rounding import divide_up
 
 __all__ = ["Timeline"]
 

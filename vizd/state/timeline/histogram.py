@@ -12,7 +12,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from itertools import accumulate
 
-from vizd.state.rounding import divide_up
+from vizd.util.rounding import divide_up
 
 __all__ = ["BINS", "ERROR", "bin_of", "middle_of", "percentiles"]
 

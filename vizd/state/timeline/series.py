@@ -16,7 +16,7 @@ from typing import NamedTuple
 import msgspec
 
 from vizd.state.columns import pack_column, unpack_column
-from vizd.state.rounding import divide_up, round_down
+from vizd.util.rounding import divide_up, round_down
 
 __all__ = ["FINEST_TIER", "TIERS", "Columns", "Series", "SeriesExtent", "finest_width_s"]
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from vizd.state.rounding import divide_up, round_down, round_up
+from vizd.util.rounding import divide_up, round_down, round_up
 
 __all__ = ["MAX_STEPS", "Steps", "steps_of"]
 

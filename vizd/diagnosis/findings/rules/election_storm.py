@@ -13,7 +13,7 @@ from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.shards.leaders import may_have_ended
 from vizd.eventlog.window import Position
-from vizd.state.rounding import divide_up
+from vizd.util.rounding import divide_up
 
 __all__ = ["ElectionStorm"]
 

@@ -17,7 +17,7 @@ from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.status import DEAD, FORGOTTEN, LEFT, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
 from vizd.eventlog.marks import CLOSED
 from vizd.eventlog.window import Position
-from vizd.state.rounding import round_up
+from vizd.util.rounding import round_up
 
 __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 

@@ -12,7 +12,7 @@ from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.storage.client_writes import has_operations
 from vizd.diagnosis.verdicts.storage.write_failures import FAILED, NOT_LEADER, UNANSWERED, Failures
-from vizd.state.rounding import round_down
+from vizd.util.rounding import round_down
 
 __all__ = ["WritesFailing", "RequestsFailing"]
 

@@ -6,8 +6,8 @@ from statistics import median
 
 from vizd.diagnosis.incidents.text.changes import FAILURES, FSYNC, LATENCY, PRESSURE, REQUESTS
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.state.rounding import round_down, round_up
 from vizd.state.timeline.readings import StorageReading
+from vizd.util.rounding import round_down, round_up
 
 __all__ = ["STORAGE_MEASURES", "StorageReader"]
 

@@ -18,7 +18,7 @@ from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.storage.disks import Disks
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
-from vizd.state.rounding import divide_up
+from vizd.util.rounding import divide_up
 
 __all__ = ["FSYNC", "ReplicaFsyncs"]
 
