@@ -7,6 +7,7 @@ from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.stories.draw import draw_story
+from tests.support.stories.durations import find_wrong_durations
 from tests.support.stories.duties import find_duties
 from tests.support.stories.judge import Promise, judge
 from tests.support.stories.needless_pages import Blame, Doubt, explain_rings
@@ -197,6 +198,15 @@ class StatementTests(SynchronousTestCase):
         for said, is_false in ("up to 1 min 15 s", False), ("up to 1 min 14 s", True), ("at most 53 s", True):
             end = told(150, "ENDED: Node 2 did not answer.", f"Impact: 1 shard took no writes for {said}.", to_s=120)
             self.assertEqual(self.is_false(end), is_false, said)
+
+    def test_a_bound_need_not_cover_an_outage_only_if_another_incident_has_paged_for_it_and_ended(self) -> None:
+        end = told(250, "ENDED: Node 2 died.", "Impact: 1 shard took no writes for up to 20 s.", to_s=220)
+        news = told(180, "CRITICAL: Node 2 died.")
+        for impact, state, count in (NO_WRITES, "ended", 0), (NO_WRITES, "open", 1), ("", "ended", 1):
+            page = told(50, "CRITICAL: The disk of node 1 is full.", impact, id="b")
+            listing = news._replace(incidents=(*news.incidents, {"id": "b", "state": state}))
+            outcome = outcome_of(news=(page, listing, end), stops=[stop(0, 45.5, 120), stop(0, 200, 220)])
+            self.assertEqual(len(list(find_wrong_durations(story_of(), outcome))), count, (impact, state))
 
     def test_an_absence_may_not_be_too_short(self) -> None:
         self.assertTrue(self.is_false(told(150, "ENDED: Node 2 did not answer for 6 s.", to_s=51)))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from tests.support.stories.duties import first_start_s
 from tests.support.stories.outcome import Outcome, Told
-from tests.support.stories.reading import nodes_in
+from tests.support.stories.reading import OUTAGE, names, nodes_in
 from tests.support.stories.story import Span, Story
 
 _TIME = r"for (?P<bound>up to |at most )?(?=\d)(?:(?P<minutes>\d+) min ?)?(?:(?P<seconds>\d+) s)?"
@@ -52,8 +52,9 @@ def _short_outage(story: Story, outcome: Outcome, told: Told) -> Iterator[str]:
     if said is None:
         return
     stops = [stop.span for stop in outcome.stops if stop.shard in told.incidents[0]["shards"] and not stop.is_planned]
-    # An incident can date back to a leave, and so span an outage whose own incident has ended.
+    # An incident can date back to a leave or a lost write, and so span an outage whose own incident has ended.
     own = [span for span in stops if span.overlaps(*_span_of(told)) and not _was_reported(outcome, span, told.at_s)]
+    own = [span for span in own if not _was_listed(outcome, span, told.at_s)]
     # One that was over under its silence is never sent.
     own = [span for span in own if not all(map(story.is_silenced, span))]
     longest_s = max((min(span.to_s, told.at_s) - span.from_s for span in own), default=0)
@@ -65,6 +66,13 @@ def _was_reported(outcome: Outcome, stop: Span, before_s: float) -> bool:
     """Return whether an earlier message has ended an incident with this stop, and said how long that was."""
     earlier = (told for told in outcome.chat if stop.to_s <= told.at_s < before_s and _OUTAGE.search(told.text))
     return any(stop.overlaps(*_span_of(told)) for told in earlier if told.incidents[0]["state"] == "ended")
+
+
+def _was_listed(outcome: Outcome, stop: Span, before_s: float) -> bool:
+    """Return whether an incident has paged for this stop, and a message about another one has then listed its end."""
+    paged_ids = {told.incidents[0]["id"] for told in outcome.chat if stop.has(told.at_s) and names(told, OUTAGE)}
+    listed = (each for told in outcome.chat if stop.to_s <= told.at_s < before_s for each in told.incidents[1:])
+    return any(each["state"] == "ended" and each["id"] in paged_ids for each in listed)
 
 
 def _short_absence(story: Story, told: Told) -> Iterator[str]:
