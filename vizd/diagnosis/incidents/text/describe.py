@@ -54,7 +54,7 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED
 from vizd.diagnosis.verdicts.shards.shard_recovery import MAX_RECOVERY_MS
-from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED, UNOPENED_REASONS
+from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED
 
 __all__ = ["MAX_FINDINGS", "describe"]
 
@@ -360,13 +360,9 @@ def _explains_outage(cluster: Cluster, original: Cause, outage: Cause) -> bool:
 # After the problems have ended.
 
 
-def _lacks_recovery(cluster: Cluster, record: Record) -> bool:
+def _has_lapsed(record: Record) -> bool:
     """Return whether a problem has ended only because there is no further evidence of it."""
     if any(absence.has_ended_as(EXPIRED) for absence in record.absences):
-        return True
-    statuses = cluster.statuses.shards
-    shards = (record.stopped_shards | record.risk_shards) & statuses.keys()
-    if any(statuses[shard].writes_reason in UNOPENED_REASONS for shard in shards):
         return True
     # Writes that have failed because shards had stopped end with that outage.
     critical = [problem for problem in record.problems if problem.rule_class.severity == CRITICAL]
@@ -391,7 +387,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         ended_ms=ended_ms,
         lasted_ms=text.lasted_ms,
         is_notable=text.is_notable,
-        has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
+        has_timed_out=bool(unopened) or impact.is_recovery_unknown or _has_lapsed(record),
         away_nodes=(),
         problems=(),
         is_end_unknown=last_problem.is_end_unknown,
