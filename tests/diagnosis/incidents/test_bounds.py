@@ -2,9 +2,10 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.folds.scripted_cluster import ScriptedCluster
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.stories.durations import find_wrong_durations
 from tests.support.stories.judge import judge
-from tests.support.stories.play import play
+from tests.support.stories.play import Player, play
 from tests.support.stories.story import DaemonFault, Fault, Kind, Span, Story
 from tests.support.stories.timeline import timeline
 from vizd.util.time_units import exact_duration_text, two_units_text, upper_bound_text
@@ -53,6 +54,79 @@ class BoundTests(SynchronousTestCase):
         crash = Fault(Kind.REPLACEMENT, 15, {3: 60})
         story = Story(1, 3, (crash,), downtimes=(Span(10, 35),), has_swim=False, daemon_fault=DaemonFault.FREEZE)
         self.assertIn("sent no data for at least", self.last_text(story))
+
+
+class OverlapTests(SynchronousTestCase):
+    """One fault hides the start or the end of the outage that another one causes."""
+
+    def check_bound(self, story: Story) -> None:
+        outcome = play(story)
+        self.assertRegex(outcome.chat[-1].text, r"Impact: .* for (up to|at most) ")
+        self.assertEqual(list(find_wrong_durations(story, outcome)), [], timeline(story, outcome))
+
+    def test_a_crash_hides_that_the_disk_of_its_node_has_hung(self) -> None:
+        faults = Fault(Kind.CRASH, 10, {3: 25}), Fault(Kind.HANGING_DISK, 14, {2: 25}), Fault(Kind.CRASH, 17, {2: 25})
+        self.check_bound(Story(1, 3, faults))
+
+    def test_a_crash_hides_a_stall_that_has_no_finding_yet(self) -> None:
+        faults = Fault(Kind.STALL, 10, {2: 25}, amount=1), Fault(Kind.CRASH, 13.5, {2: 25, 3: 25})
+        self.check_bound(Story(1, 3, faults))
+
+    def test_a_stall_has_stopped_its_shard_before_further_ones_stop(self) -> None:
+        faults = Fault(Kind.STALL, 14, {2: 35.5}), Fault(Kind.CRASH, 17, {1: 42}), Fault(Kind.FREEZE, 19, {2: 34.5})
+        self.check_bound(Story(900862, 3, faults, downtimes=(Span(26.5, 44.5),), daemon_fault=DaemonFault.KILL))
+
+    def test_the_few_writes_of_a_stall_look_like_the_recovery_from_a_freeze(self) -> None:
+        faults = (
+            Fault(Kind.STALL, 16, {2: 34}, amount=1),
+            Fault(Kind.FREEZE, 18.5, {2: 28}),
+            Fault(Kind.FREEZE, 20, {1: 35}),
+        )
+        self.check_bound(Story(900943, 3, faults))
+
+    def test_they_end_no_outage_in_a_pause_of_the_daemon(self) -> None:
+        faults = Fault(Kind.STALL, 15, {2: 37}, amount=1), Fault(Kind.FREEZE, 21.5, {1: 48})
+        self.check_bound(Story(900884, 3, faults, downtimes=(Span(32.5, 52),), idle=(Span(18, 36),)))
+
+    def test_a_write_after_a_pause_of_the_daemon_does_not_show_that_its_shard_has_worked_in_it(self) -> None:
+        disks = Fault(Kind.FULL_DISK, 20.5, {2: 50.5}), Fault(Kind.HANGING_DISK, 20.5, {3: 35})
+        faults = Fault(Kind.CRASH, 14, {1: 29.5}), *disks, Fault(Kind.CRASH, 22.5, {3: 47.5})
+        self.check_bound(Story(900547, 3, faults, downtimes=(Span(16.5, 39.5),), daemon_fault=DaemonFault.FREEZE))
+
+    def test_a_single_fault_has_a_close_bound(self) -> None:
+        for fault in Fault(Kind.CRASH, 15, {2: 35, 3: 35}), Fault(Kind.STALL, 15, {2: 35}):
+            self.assertRegex(play(Story(1, 3, (fault,))).chat[-1].text, r"for (up to )?2[0-2] s")
+
+
+class UnseenStartTests(ScriptedTests):
+    def test_an_outage_counts_from_the_pause_of_the_daemon_in_which_its_leader_has_restarted(self) -> None:
+        cluster = self.cluster
+        cluster.kill(2)
+        cluster.wait(0.5)
+        paused_ms = cluster.now_ms
+        cluster.restart_daemon(has_log=True, after_s=30)
+        cluster.reconnect(1, 3)
+        cluster.start(2)
+        cluster.open_shards(2)
+        cluster.wait(12)
+        cluster.replace_leader(2, 1)
+        self.assertGreaterEqual(cluster.one().impact.outage_ms, cluster.now_ms - paused_ms - 100)
+
+
+class CountTests(SynchronousTestCase):
+    def stops(self, story: Story) -> int:
+        player = Player(story, receivers=())
+        player.play()
+        [incident] = player.incidents.between(None, None)
+        return incident.impact.stops
+
+    def test_clients_that_pause_just_after_a_recovery_are_no_second_outage(self) -> None:
+        freeze = Fault(Kind.FREEZE, 10, {2: 50, 3: 29})
+        self.assertEqual(self.stops(Story(1, 3, (freeze,), idle=(Span(31, 55),))), 1)
+
+    def test_a_further_failure_that_puts_shards_at_risk_is_a_second_outage(self) -> None:
+        faults = Fault(Kind.CRASH, 10, {2: 45, 3: 17}), Fault(Kind.FREEZE, 25, {3: 45})
+        self.assertEqual(self.stops(Story(1, 3, faults)), 2)
 
 
 class UnknownRecoveryTests(SynchronousTestCase):

@@ -10,6 +10,7 @@ one has done so. To wait for that would delay each verdict and page after a star
 
 import msgspec
 
+from vizd.diagnosis.incidents.spans import overlap
 from vizd.diagnosis.incidents.tracking.absence import BACK, NEW_PROCESS, Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.record import Record
@@ -20,7 +21,7 @@ from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.marks import CLOSED, SILENT
 
-__all__ = ["SUSPECTED_MS", "Backlog", "Downtime"]
+__all__ = ["COUNTED_MS", "SUSPECTED_MS", "Backlog", "Downtime"]
 
 _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
@@ -28,7 +29,7 @@ SUSPECTED_MS = 6_000
 """Swim suspects a node within this time of its failure."""
 _UNNOTICED_MS = 5_000
 """The verdict of a shard shows within this time of its last write that it has stopped."""
-_COUNTED_MS = 1_000
+COUNTED_MS = 1_000
 """An engine reports its counters for this time."""
 _KEPT_MS = 600_000
 """The evidence is kept for this time after the start, because a finding can close minutes after its condition."""
@@ -135,7 +136,7 @@ class Downtime:
             return
         ended = event.data["writes_ended"]
         if 2 * ended < event.data["writes_begun"]:
-            _keep_earliest(backlog.stalled_ms.setdefault(shard, {}), event.node, at_ms - _COUNTED_MS)
+            _keep_earliest(backlog.stalled_ms.setdefault(shard, {}), event.node, at_ms - COUNTED_MS)
         elif ended:
             backlog.stalled_ms.get(shard, {}).pop(event.node, None)
         # A new process first applies the old writes of its own log.
@@ -200,6 +201,9 @@ class Downtime:
         replicas = self._cluster.statuses.shards[shard].replicas
         if shard in self.backlog.last_write_ms or any(map(self._is_unheard, replicas)):
             return True
+        pause = (self.backlog.from_ms, self.backlog.to_ms)
+        if any(each.node in replicas and overlap(each.span, pause) for each in record.absences):
+            return True
         # Rules date a failure of storage by the arrival of its events, so an older one seems to begin at the reconnect.
         failures = (each for each in record.lasting if each.stops_replicas and each.node in replicas)
         return any(each.from_ms <= self.backlog.to_ms + RECONNECT_MS for each in failures)
@@ -217,7 +221,9 @@ class Downtime:
             possible_ms = unobserved_ms
         else:
             return noticed_ms
-        stop_ms = max(possible_ms, backlog.last_write_ms.get(shard, 0), written_ms)
+        # A later write says nothing about the time before the outage was noticed.
+        writes_ms = [at_ms for at_ms in (backlog.last_write_ms.get(shard, 0), written_ms) if at_ms <= noticed_ms]
+        stop_ms = max([possible_ms, *writes_ms])
         # A few writes can still end in a stall.
         return min(noticed_ms, stop_ms, self._stalled_ms(shard))
 
@@ -249,8 +255,8 @@ class Downtime:
     def _resumed_ms(self, problem: Problem, record: Record) -> int | None:
         """Return when the shard of an outage took writes again in the downtime; ``None`` if no event shows that."""
         shard = self._cluster.shards.evidence.get(problem.shard) if problem.shard is not None else None
-        # While a disk fails, a single write shows no recovery.
-        if problem.shard is None or shard is None or any(each.is_failure_of_storage for each in record.problems):
+        # While a disk fails or an engine stalls, a single write shows no recovery.
+        if problem.shard is None or shard is None or any(each.stops_replicas for each in record.problems):
             return None
         if problem.shard in self.backlog.first_write_ms:
             return self.backlog.first_write_ms[problem.shard]

@@ -5,19 +5,22 @@ up both times in the record of the incident, ``impact_of`` reads them, and ``imp
 template, ``[a|b]`` has the forms for one shard and for several.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from vizd.diagnosis.incidents.incident import Impact
-from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, join_spans
+from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, join_spans, overlap
 from vizd.diagnosis.incidents.tracking.absence import BACK
-from vizd.diagnosis.incidents.tracking.downtime import Downtime
+from vizd.diagnosis.incidents.tracking.downtime import COUNTED_MS, Downtime
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, shards_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.phrases import duration_text, shard_count, upper_bound_text
+from vizd.diagnosis.verdicts.shards.progress import Progress
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
+from vizd.diagnosis.verdicts.storage.span import STALL
 
 __all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of", "impact_sentences"]
 
@@ -57,9 +60,34 @@ def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in current], now_ms)
     if current:
-        _count_whole_outage(record, current, cluster.shards.evidence, downtime)
-    elif record.time_in_outage.running_since_ms is not None and not _lacks_recovery(record, statuses):
+        _count_whole_outage(record, current, cluster, downtime)
+    elif record.time_in_outage.running_since_ms is None:
+        _take_back_recovery(record, cluster)
+    elif not _lacks_recovery(record, statuses) and not _stalled_shards(record, cluster):
         record.time_in_outage = record.time_in_outage.until(now_ms)
+
+
+def _take_back_recovery(record: Record, cluster: Cluster) -> None:
+    """Let an outage go on if the writes that seemed to end it were the few of a stall, which is found only now."""
+    ended_ms = record.time_in_outage.paused_ms
+    if cluster.time.now_ms - ended_ms > _CAUSE_MS:
+        return
+    starts_ms = _stall_starts_ms(cluster, _stalled_shards(record, cluster))
+    if min(starts_ms, default=NEVER_MS) <= ended_ms:
+        record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=ended_ms))
+
+
+def _stalled_shards(record: Record, cluster: Cluster) -> list[ShardStatus]:
+    """Return the shards that an incident lists, and that a stall stops now."""
+    listed = shards_of(record.problems).union(*(absence.new_leaders for absence in record.absences))
+    known = listed & cluster.statuses.shards.keys()
+    return [cluster.statuses.shards[shard] for shard in known if cluster.shards.evidence[shard].is_stalled_in_trouble]
+
+
+def _stall_starts_ms(cluster: Cluster, shards: Iterable[ShardStatus]) -> list[int]:
+    """Return the starts of the stalls in some shards that have not been seen to end, with or without findings."""
+    engines = ((node, status.shard) for status in shards for node in status.replicas)
+    return [stall.span.from_ms for engine in engines for stall in cluster.spans.of_engine(engine, STALL)]
 
 
 def _lacks_recovery(record: Record, statuses: Statuses) -> bool:
@@ -69,22 +97,38 @@ def _lacks_recovery(record: Record, statuses: Statuses) -> bool:
 
 
 def _count_whole_outage(
-    record: Record, current: Sequence[tuple[Problem, ShardStatus]], shards: Mapping[int, Shard], downtime: Downtime
+    record: Record, current: Sequence[tuple[Problem, ShardStatus]], cluster: Cluster, downtime: Downtime
 ) -> None:
     """Count the time from the failure that has stopped a shard until the shard is known to take writes again."""
     failures = _failures(record)
     starts_ms = []
     for problem, status in current:
+        shard = cluster.shards.evidence[status.shard]
         # The shard may have been at risk before, for too short a time for a finding.
-        noticed_ms = min(problem.current_from_ms, shards[status.shard].trouble_ms or NEVER_MS)
+        noticed_ms = min(problem.current_from_ms, shard.trouble_ms or NEVER_MS)
         causes_ms = [_failed_since_ms(failures[node], noticed_ms) for node in status.replicas if node in failures]
         recent_ms = sorted(at_ms for at_ms in causes_ms if 0 <= noticed_ms - at_ms <= _CAUSE_MS)
         # The shard has worked without the replicas that failed earlier, but only while it had a majority.
         fatal_count = (len(status.replicas) + 1) // 2
         older_count = sum(at_ms < noticed_ms - _CAUSE_MS for at_ms in causes_ms)
         cause_ms = max(recent_ms[: max(1, fatal_count - older_count)], default=noticed_ms)
-        starts_ms.append(min(cause_ms, downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record)))
-    record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=min(starts_ms)))
+        starts_ms.append(_worked_until_ms(shard.progress, cause_ms))
+        starts_ms.append(downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record))
+    from_ms = min(starts_ms)
+    # One stall can stop a shard, if that replica leads it. The few writes that still end hide this.
+    stalls_ms = _stall_starts_ms(cluster, (status for _, status in current))
+    found_stalls = (problem for problem in record.problems if problem.rule_class.stops_engine)
+    stalls_ms += [stall.current_from_ms for stall in found_stalls if overlap(stall.span, (from_ms, None))]
+    recent_stalls_ms = [at_ms for at_ms in stalls_ms if from_ms - at_ms <= _CAUSE_MS]
+    from_ms = min([from_ms, *recent_stalls_ms])
+    record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=from_ms))
+
+
+def _worked_until_ms(progress: Progress, cause_ms: int) -> int:
+    """Return until when a shard has worked: until its known cause, unless its writes have ended before that."""
+    # An earlier failure can lack a finding, as when a disk hangs and its node then dies.
+    has_paused_before = progress.is_used and COUNTED_MS < cause_ms - progress.written_ms <= _CAUSE_MS
+    return progress.written_ms - COUNTED_MS if has_paused_before else cause_ms
 
 
 def _failures(record: Record) -> dict[int, list[ProblemSpan]]:
@@ -188,7 +232,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
 
 def _count_stops(record: Record) -> int:
     """Return how often shards have stopped at least."""
-    count = max(len(record.outages), record.most_stops)
+    count = max(_count_explained_outages(record), record.most_stops)
     if not any(RULES_BY_NAME[name].stops_engine for name in record.rules):
         return count
     # Until a stall has a finding, its few writes look like a recovery. The whole outage is dated back over that time.
@@ -196,6 +240,22 @@ def _count_stops(record: Record) -> int:
     running = [] if whole.running_since_ms is None else [(whole.running_since_ms, None)]
     separate = join_spans([*whole.counted, *running])
     return min(count, len(separate) or count)
+
+
+def _count_explained_outages(record: Record) -> int:
+    """Count the first outage, and each further one that was certain or has followed a further failure.
+
+    A risk without such a failure may come from idle clients, or from an old report of Swim.
+    """
+    # ``condense`` has dropped the failures that repeat others.
+    if record.series:
+        return len(record.outages)
+    evidence_ms = [each.since_ms for each in record.absences if not each.was_only_partitioned]
+    failures_and_stops = (each for each in record.problems if each.stops_replicas or each.traits.writes_reason)
+    evidence_ms += [each.current_from_ms for each in failures_and_stops]
+    ends_ms = [to_ms or NEVER_MS for _, to_ms in record.outages]
+    explained = {bisect_left(ends_ms, at_ms) for at_ms in evidence_ms}
+    return sum(index == 0 or index in explained for index in range(len(ends_ms)))
 
 
 def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> Iterator[str]:
