@@ -239,6 +239,15 @@ class OneFaultTests(StoryCase):
         faults = Fault(Kind.HANGING_DISK, 15, {3: 62}), Fault(Kind.STALL, 17.5, {3: 62})
         self.check(Story(5094, 3, faults, downtimes=(Span(10, 20),)))
 
+    def test_a_second_shard_that_stalls_on_the_same_node_does_not_ring(self) -> None:
+        stall = Fault(Kind.STALL, 45, {1: 62}, amount=1)
+        self.assertEqual(len(self.rings(Story(5119, 5, (stall,)))), 1)
+
+    def test_good_news_is_not_the_first_to_name_a_disk_that_fails_after_a_stall(self) -> None:
+        stall = Fault(Kind.STALL, 10, {3: 80}, amount=1)
+        faults = stall, Fault(Kind.FREEZE, 22, {3: 65}), Fault(Kind.HANGING_DISK, 41, {2: 59, 3: 85})
+        self.check(story_of(*faults, swim_gives_up=True))
+
     def test_a_full_disk_that_stops_a_shard_beside_a_stall_rings_once(self) -> None:
         faults = Fault(Kind.STALL, 45, {5: 90}, amount=1), Fault(Kind.FULL_DISK, 79, {3: 90})
         self.assertEqual(len(self.rings(Story(6143, 5, faults))), 2)

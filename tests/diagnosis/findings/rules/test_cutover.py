@@ -88,6 +88,19 @@ class CutoverWithoutSnapshotTests(RuleTests):
             self.wait(3_000)
             self.assertEqual(len(self.open), finding_count)
 
+    def test_nor_if_another_replica_has_ended_then_which_may_have_become_the_leader(self) -> None:
+        for incarnation, finding_count in ((1, 1), (2, 0)):
+            self.setUp()
+            self.connect(3)
+            self.happen([window_event("Lsm.WritePressureUpdate", 3, owner=7, node=3)], mark(3, events=1))
+            self.move("Plan")
+            self.folded.now_ms += 20_000
+            self.connect(1, 2)
+            self.connect(3, incarnation=incarnation)
+            self.move("Cutover", node=2)
+            self.wait(3_000)
+            self.assertEqual(len(self.open), finding_count)
+
     def test_it_closes_after_ten_minutes(self) -> None:
         self.move("Plan", "Cutover")
         self.wait(601_000)
