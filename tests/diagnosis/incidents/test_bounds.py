@@ -1,5 +1,7 @@
 """A duration that a message calls a bound is one, by the truth of each story."""
 
+from dataclasses import replace
+
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
@@ -38,6 +40,11 @@ class BoundTests(SynchronousTestCase):
         story = Story(6113, 6, faults, downtimes=(Span(101, 104),), has_swim=False)
         self.assertIn("may have failed", self.last_text(story))
 
+    def test_nor_do_they_while_the_third_one_is_cut_off_from_a_leader_that_has_restarted(self) -> None:
+        restarts = Fault(Kind.FAILING_START, 25, {3: 43}, amount=1)
+        faults = Fault(Kind.STALL, 15, {1: 65}, amount=1), restarts, Fault(Kind.PARTITION, 35.5, {2: 70})
+        self.assertIn("for up to", self.last_text(Story(1, 3, faults, swim_gives_up=True)))
+
     def test_a_stall_in_a_pause_of_the_daemon_counts_if_a_further_replica_is_down(self) -> None:
         faults = Fault(Kind.CRASH, 45, {4: 120, 7: 120}), Fault(Kind.STALL, 54.5, {6: 117}, amount=1)
         story = Story(70305, 7, faults, downtimes=(Span(35, 83.5),), daemon_fault=DaemonFault.FREEZE)
@@ -54,6 +61,12 @@ class BoundTests(SynchronousTestCase):
         crash = Fault(Kind.REPLACEMENT, 15, {3: 60})
         story = Story(1, 3, (crash,), downtimes=(Span(10, 35),), has_swim=False, daemon_fault=DaemonFault.FREEZE)
         self.assertIn("sent no data for at least", self.last_text(story))
+
+    def test_the_bound_of_a_freeze_that_has_looked_like_a_partition_starts_before_that_report(self) -> None:
+        freeze = Fault(Kind.FREEZE, 15, {1: 60})
+        story = Story(81173, 3, (freeze,), downtimes=(Span(20, 45),), idle=(Span(12.5, 100),), swim_gives_up=True)
+        outcome = play(replace(story, daemon_fault=DaemonFault.FREEZE))
+        self.assertRegex(outcome.chat[-1].title, "did not answer for at most (4[5-9]|5[0-2]) s")
 
 
 class OverlapTests(SynchronousTestCase):
@@ -93,6 +106,10 @@ class OverlapTests(SynchronousTestCase):
         faults = Fault(Kind.CRASH, 14, {1: 29.5}), *disks, Fault(Kind.CRASH, 22.5, {3: 47.5})
         self.check_bound(Story(900547, 3, faults, downtimes=(Span(16.5, 39.5),), daemon_fault=DaemonFault.FREEZE))
 
+    def test_a_freeze_hides_that_disks_were_full_while_no_daemon_and_no_client_ran(self) -> None:
+        faults = Fault(Kind.FULL_DISK, 30, {2: 47, 3: 47}), Fault(Kind.FREEZE, 43, {2: 70, 3: 70})
+        self.check_bound(Story(1, 3, faults, downtimes=(Span(12, 49),), idle=(Span(8, 60),)))
+
     def test_a_single_fault_has_a_close_bound(self) -> None:
         for fault in Fault(Kind.CRASH, 15, {2: 35, 3: 35}), Fault(Kind.STALL, 15, {2: 35}):
             self.assertRegex(play(Story(1, 3, (fault,))).chat[-1].text, r"for (up to )?2[0-2] s")
@@ -123,6 +140,10 @@ class CountTests(SynchronousTestCase):
     def test_clients_that_pause_just_after_a_recovery_are_no_second_outage(self) -> None:
         freeze = Fault(Kind.FREEZE, 10, {2: 50, 3: 29})
         self.assertEqual(self.stops(Story(1, 3, (freeze,), idle=(Span(31, 55),))), 1)
+
+    def test_nor_is_a_short_risk_of_a_further_shard_during_an_outage(self) -> None:
+        faults = Fault(Kind.FULL_DISK, 45, {1: 80, 3: 80}), Fault(Kind.FREEZE, 55.5, {2: 75, 3: 75})
+        self.assertEqual(self.stops(Story(81247, 4, faults)), 1)
 
     def test_a_further_failure_that_puts_shards_at_risk_is_a_second_outage(self) -> None:
         faults = Fault(Kind.CRASH, 10, {2: 45, 3: 17}), Fault(Kind.FREEZE, 25, {3: 45})

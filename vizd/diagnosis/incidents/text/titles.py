@@ -475,7 +475,7 @@ def _absence_duration(absence: Absence, lasted_ms: int, cause: Cause) -> str:
     if not any(problem.is_end_unknown for problem in cause.problems):
         return f"at least {duration_text(lasted_ms)}" if absence.is_start_unknown else duration_text(lasted_ms)
     # If the daemon has not seen the stream end, the absence dates from a report, which follows the failure.
-    is_dated_by_report = next(iter(absence.milestone_by_kind), None) == SUSPECTED
+    is_dated_by_report = next(iter(absence.milestone_by_kind), None) in (SUSPECTED, PARTITIONED)
     longest_ms = lasted_ms + SUSPECTED_MS if is_dated_by_report else lasted_ms
     return f"at most {upper_bound_text(longest_ms)}"
 

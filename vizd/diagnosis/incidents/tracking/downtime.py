@@ -216,7 +216,8 @@ class Downtime:
         has_written_just_before = 0 <= backlog.from_ms - written_ms <= _UNNOTICED_MS
         unobserved_ms = written_ms if has_written_just_before else backlog.from_ms
         if backlog.covers(noticed_ms):
-            possible_ms = max(noticed_ms - SUSPECTED_MS, unobserved_ms)
+            # Swim dates only the end of a process. Its disk may have failed earlier, which counted writes would show.
+            possible_ms = unobserved_ms if written_ms else max(noticed_ms - SUSPECTED_MS, unobserved_ms)
         elif backlog.is_catching_up(noticed_ms) and self._may_have_stopped(shard, record):
             possible_ms = unobserved_ms
         else:

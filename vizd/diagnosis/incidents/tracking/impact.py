@@ -43,7 +43,9 @@ def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     lasting = _lasting_outages(record, statuses)
     for problem, _ in lasting:
         _add_earlier_spells(record, problem)
-        record.most_stops = max(record.most_stops, problem.spells)
+        # A shard that was only at risk for a moment is no proof that a certain outage has happened again.
+        if problem.traits.writes_reason or not record.stopped_shards:
+            record.most_stops = max(record.most_stops, problem.spells)
     current = [(problem, status) for problem, status in lasting if not problem.has_ceased]
     stopped_since_ms = []
     at_risk_since_ms = []
@@ -81,7 +83,17 @@ def _stalled_shards(record: Record, cluster: Cluster) -> list[ShardStatus]:
     """Return the shards that an incident lists, and that a stall stops now."""
     listed = shards_of(record.problems).union(*(absence.new_leaders for absence in record.absences))
     known = listed & cluster.statuses.shards.keys()
-    return [cluster.statuses.shards[shard] for shard in known if cluster.shards.evidence[shard].is_stalled_in_trouble]
+    return [cluster.statuses.shards[shard] for shard in known if _is_stopped_by_stall(cluster, shard)]
+
+
+def _is_stopped_by_stall(cluster: Cluster, number: int) -> bool:
+    shard = cluster.shards.evidence[number]
+    if not shard.stalled:
+        return False
+    # The verdict can count on a replica that is cut off, and the few writes of the stall then seem to confirm it.
+    replicas = cluster.statuses.shards[number].replicas
+    working = set(filter(cluster.members.is_up, replicas)) - shard.stalled
+    return shard.is_stalled_in_trouble or 2 * len(working) <= len(replicas)
 
 
 def _stall_starts_ms(cluster: Cluster, shards: Iterable[ShardStatus]) -> list[int]:
