@@ -110,6 +110,11 @@ class OverlapTests(SynchronousTestCase):
         faults = Fault(Kind.FULL_DISK, 30, {2: 47, 3: 47}), Fault(Kind.FREEZE, 43, {2: 70, 3: 70})
         self.check_bound(Story(1, 3, faults, downtimes=(Span(12, 49),), idle=(Span(8, 60),)))
 
+    def test_a_stall_has_stopped_its_shard_in_a_pause_of_the_daemon_before_further_ones_stop(self) -> None:
+        stall = Fault(Kind.STALL, 14, {1: 31.5}, amount=1)
+        faults = stall, Fault(Kind.CRASH, 18.5, {4: 38}), Fault(Kind.PARTITION, 25.5, {3: 41.5})
+        self.check_bound(Story(901284, 4, faults, downtimes=(Span(13.5, 22),), daemon_fault=DaemonFault.KILL))
+
     def test_a_single_fault_has_a_close_bound(self) -> None:
         for fault in Fault(Kind.CRASH, 15, {2: 35, 3: 35}), Fault(Kind.STALL, 15, {2: 35}):
             self.assertRegex(play(Story(1, 3, (fault,))).chat[-1].text, r"for (up to )?2[0-2] s")

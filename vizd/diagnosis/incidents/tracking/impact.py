@@ -30,6 +30,8 @@ _WITHOUT_OUTAGE = ("majority", "quiet", "unreported", "left")
 """The values of ``writes_reason`` with which a shard takes writes, or is not expected to."""
 _CAUSE_MS = 30_000
 """An outage is noticed within this time of the failure that has caused it."""
+_UNFOUND_MS = 15_000
+"""A failure that ends the writes of a shard has a finding within this time. A longer pause is due to the clients."""
 
 
 def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
@@ -41,10 +43,12 @@ def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     if not has_had_outage:
         return
     lasting = _lasting_outages(record, statuses)
+    stops = record.time_stopped.until(now_ms).counted
     for problem, _ in lasting:
         _add_earlier_spells(record, problem)
-        # A shard that was only at risk for a moment is no proof that a certain outage has happened again.
-        if problem.traits.writes_reason or not record.stopped_shards:
+        # During a certain outage, the risk of a shard comes and goes with the evidence. That is no repeat.
+        has_begun_in_stop = any(from_ms <= problem.from_ms < to_ms for from_ms, to_ms in stops)
+        if problem.traits.writes_reason or not has_begun_in_stop:
             record.most_stops = max(record.most_stops, problem.spells)
     current = [(problem, status) for problem, status in lasting if not problem.has_ceased]
     stopped_since_ms = []
@@ -128,7 +132,8 @@ def _count_whole_outage(
         starts_ms.append(downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record))
     from_ms = min(starts_ms)
     # One stall can stop a shard, if that replica leads it. The few writes that still end hide this.
-    stalls_ms = _stall_starts_ms(cluster, (status for _, status in current))
+    shards = [*(status for _, status in current), *_stalled_shards(record, cluster)]
+    stalls_ms = _stall_starts_ms(cluster, shards)
     found_stalls = (problem for problem in record.problems if problem.rule_class.stops_engine)
     stalls_ms += [stall.current_from_ms for stall in found_stalls if overlap(stall.span, (from_ms, None))]
     recent_stalls_ms = [at_ms for at_ms in stalls_ms if from_ms - at_ms <= _CAUSE_MS]
@@ -139,7 +144,7 @@ def _count_whole_outage(
 def _worked_until_ms(progress: Progress, cause_ms: int) -> int:
     """Return until when a shard has worked: until its known cause, unless its writes have ended before that."""
     # An earlier failure can lack a finding, as when a disk hangs and its node then dies.
-    has_paused_before = progress.is_used and COUNTED_MS < cause_ms - progress.written_ms <= _CAUSE_MS
+    has_paused_before = progress.is_used and COUNTED_MS < cause_ms - progress.written_ms <= _UNFOUND_MS
     return progress.written_ms - COUNTED_MS if has_paused_before else cause_ms
 
 
