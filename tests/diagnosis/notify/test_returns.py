@@ -5,7 +5,7 @@ from dataclasses import replace
 from tests.support.stories.case import FaultCase
 from tests.support.stories.play import play
 from tests.support.stories.receivers import CHAT
-from tests.support.stories.story import TAKEOVER_S, DaemonFault, Fault, Kind, Span, Story
+from tests.support.stories.story import TAKEOVER_S, DaemonFault, Fault, Kind, Silence, Span, Story
 
 
 class TwinTests(FaultCase):
@@ -56,6 +56,12 @@ class StartTests(FaultCase):
         self.assertRegex(outcome.chat[-1].title, "^ENDED: .*its start hung")
         self.assertNotIn("node 4 restarted", " ".join(told.title for told in outcome.chat))
 
+    def test_a_start_that_hangs_pages_although_its_restart_has_joined_a_page_about_another_node(self) -> None:
+        faults = Fault(Kind.HANGING_DISK, 45, {3: 85}), Fault(Kind.TWIN, 46.5, {3: 151.5})
+        start = Fault(Kind.HANGING_START, 100.5, {2: 170})
+        outcome = self.play(*faults, start, nodes=5, seed=85001, silences=(Silence(Span(43, 180), frozenset({3})),))
+        self.assertEqual(self.titles(outcome)[-1], "Node 2 is down: its start hangs.")
+
     def test_an_outage_pages_without_swim_while_a_start_keeps_failing(self) -> None:
         faults = Fault(Kind.FREEZE, 10, {1: 80}), Fault(Kind.FAILING_START, 40, {2: 80}, amount=1)
         _, outage = self.play(*faults, nodes=5, has_swim=False).rings
@@ -99,6 +105,11 @@ class DiskTests(FaultCase):
         faults = Fault(Kind.FULL_DISK, 10, {1: 70}), Fault(Kind.LEAVE, 30, dict.fromkeys((2, 3, 4, 5), 70))
         _, outage = self.play(*faults, nodes=5).rings
         self.assertIn("no writes", outage.told.text)
+
+    def test_a_disk_that_fills_after_a_stall_has_ended_is_no_late_evidence_of_it(self) -> None:
+        earlier = Fault(Kind.LEAVE, 45, {5: 55}), Fault(Kind.STALL, 72.5, {5: 97})
+        faults = *earlier, Fault(Kind.HANGING_START, 70.5, {3: 113.5}), Fault(Kind.FULL_DISK, 111, {5: 145})
+        self.assertIn("disk of node 5 is full", self.play(*faults, nodes=5, seed=81177).rings[-1].told.text)
 
     def test_an_outage_also_names_the_full_disks_that_it_does_not_need(self) -> None:
         [ring] = self.play(Fault(Kind.FULL_DISK, 10, {1: 25, 2: 25, 5: 25}), nodes=7).rings

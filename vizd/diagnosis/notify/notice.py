@@ -183,9 +183,9 @@ class Notice(msgspec.Struct):
         :param since_s: the time of the previous tick, since which the news may have waited.
         """
         news = self.known.follow(incident, circumstances)
-        if self.held_s is not None and not self.is_ending:
-            # The page that waits will not name a fault that is over. So its return has to be news.
-            self.known.faults -= self._newest_faults & dict(self.known.ends_ms).keys()
+        # A page will not name a fault that has ended while it waits, unless all have. So its return has to be news.
+        if not self.is_ending:
+            self.known.faults -= self._held_faults & dict(self.known.ends_ms).keys()
         self._drop_ended_reports()
         if news and self.held_s is None:
             self.held_s = since_s
@@ -209,12 +209,15 @@ class Notice(msgspec.Struct):
             self._add_reports(losses)
 
     @property
-    def has_new_loss(self) -> bool:
-        """Whether its newest page reports a loss."""
-        return any(fault.is_loss for fault in self._newest_faults)
+    def holds_loss(self) -> bool:
+        """Whether a page waits that reports a loss."""
+        return any(fault.is_loss for fault in self._held_faults)
 
     @property
-    def _newest_faults(self) -> set[Fault]:
+    def _held_faults(self) -> set[Fault]:
+        """The faults that a page reports which still waits."""
+        if self.held_s is None:
+            return set()
         return {report.fault for report in self.reports if report == self._report_of(report.fault)}
 
     def _report_of(self, fault: Fault) -> Report:
@@ -276,10 +279,12 @@ class Notice(msgspec.Struct):
 
     def include(self, part: Notice, shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
+        held_faults = self._held_faults | part._held_faults
         self.level = max(self.level, part.level)
         self.known.include(part.known, shared_shards)
         self.reports |= part.reports
         self.pages += part.pages
+        self._add_reports(held_faults)
         self.shards_now = max(self.shards_now, part.shards_now)
         self.held_s = min((each.held_s for each in (self, part) if each.held_s is not None), default=None)
         self.planned_work.unplanned_nodes |= part.planned_work.unplanned_nodes

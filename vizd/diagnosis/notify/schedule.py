@@ -376,7 +376,7 @@ class Schedule:
         for notice, held_s in held:
             may_double = uncounted >= max(1, notice.shards_now)
             has_waited = self.now_s - held_s >= MAX_HOLD_MS / 1_000 or notice.id in self._inherited_ids
-            if has_waited or not may_double or notice.has_new_loss:
+            if has_waited or not may_double or notice.holds_loss:
                 notice.held_s = None
                 self._note_change()
 

@@ -51,6 +51,8 @@ _STOP_MS = 2_000
 """A daemon that stops ends the streams of the nodes within this time before its last window."""
 _GOSSIP_MS = 5_000
 """A minor fault that ends so soon after its page may have been a false suspicion, so its end is no repair."""
+_SAME_FAILURE_MS = 5_000
+"""If the rules find one failure as two kinds in turn, the second begins within this time of the end of the first."""
 _HARMFUL_KINDS = (AWAY, HANGING_DISK, FULL_DISK, ENGINE)
 """The rules can find several of these for one failure of a node, one after the other."""
 _DISK_KINDS = (HANGING_DISK, FULL_DISK)
@@ -215,13 +217,20 @@ class Known(msgspec.Struct):
             else:
                 precedes_page = fault.kind in _HARMFUL_KINDS and from_ms is not None and from_ms <= self.page_ms
                 is_inherited = self.lacks_nodes and not silenced.covers(fault)
-                is_known = is_inherited or (precedes_page and self._has_harm(fault.node, _alike_kinds(fault, present)))
+                is_known = is_inherited or (precedes_page and self._continues_harm(fault, present))
             if is_known:
                 self.faults |= {fault}
         self.lacks_nodes &= incident.headline.problems is None
 
-    def _has_harm(self, node: int | None, kinds: Sequence[str] = _HARMFUL_KINDS) -> bool:
-        return any(Fault(kind, node) in self.faults for kind in kinds)
+    def _continues_harm(self, fault: Fault, present: PresentFaults) -> bool:
+        """Return whether a known fault of the same node can be the same failure, and was not over when it began."""
+        ends_ms = dict(self.ends_ms)
+        from_ms = present.starts_ms[fault] or 0
+        alike = self.faults & {Fault(kind, fault.node) for kind in _alike_kinds(fault, present)}
+        return any(from_ms <= ends_ms.get(known, from_ms) + _SAME_FAILURE_MS for known in alike)
+
+    def _has_harm(self, node: int | None) -> bool:
+        return any(Fault(kind, node) in self.faults for kind in _HARMFUL_KINDS)
 
     def _excuse_disks(self, present: PresentFaults, now_ms: int) -> set[Fault]:
         """Return the faults of disks that the known absence of their nodes may explain, while it is not long over."""

@@ -299,7 +299,7 @@ class Members:
         member.stream_ms = now_ms
         member.may_reconnect = stream == CLOSED and not member.is_watched
         if stream == TALKING:
-            member.last_away_ms = member.away_ms or 0
+            member.gap_from_ms = member.heard_ms
             member.away_ms = None
             member.followed_ms = 0
         elif stream == SILENT:
@@ -400,11 +400,11 @@ class Members:
     def end_reports_of_freeze(self, node: int) -> None:
         """End the reports about a node that is back, if they show only that it was frozen. Swim may never do so."""
         member = self.evidence[node]
-        if member.stream != TALKING or not member.reports_swim or not member.last_away_ms:
+        if member.stream != TALKING or not member.reports_swim or not member.gap_from_ms:
             return
         # A node that is cut off reports the others, unless it has restarted inside the partition.
         was_cut_off = any(map(self.is_talking, self.reports.by(node))) or bool(member.missed_by)
-        was_missed_before = any(report.since_ms < member.last_away_ms for report in self.reports.about(node).values())
+        was_missed_before = any(report.since_ms < member.gap_from_ms for report in self.reports.about(node).values())
         if not (was_cut_off or was_missed_before):
             self.overrule_links(node, self.evidence.keys(), before_ms=member.stream_ms + DATING_MS)
 

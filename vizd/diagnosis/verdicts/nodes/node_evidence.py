@@ -81,7 +81,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
     :ivar may_reconnect: its stream has closed a moment ago. A proxy that is reloaded causes that, too.
     :ivar away_ms: when the node went away; ``None`` if it is talking, or has never published and is not suspected.
-    :ivar last_away_ms: what ``away_ms`` was before it began to talk again; else 0.
+    :ivar gap_from_ms: what ``heard_ms`` was when it last began to talk; 0 if that was its first time.
 
     How late and how complete its events are:
 
@@ -174,7 +174,7 @@ class Member(msgspec.Struct, array_like=True):
     followed_ms: int = 0
     deposed_ms: int = 0
     twins_ms: dict[int, int] = {}
-    last_away_ms: int = 0
+    gap_from_ms: int = 0
 
     @property
     def is_watched(self) -> bool:
