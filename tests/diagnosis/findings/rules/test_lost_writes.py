@@ -52,6 +52,13 @@ class LostWritesTests(SynchronousTestCase):
         self.count(30)
         self.assertEqual(self.cluster.received, [])
 
+    def test_the_usual_rate_of_a_new_engine_is_no_backlog(self) -> None:
+        self.cluster = NotifiedCluster(leaders=[1])
+        self.count(1, ended=99)
+        self.count(1, overdue=1)
+        self.count(25)
+        self.assertTrue(self.is_lost())
+
     def test_a_write_that_is_still_open_after_the_backlog_is_lost(self) -> None:
         self.hang_once()
         self.count(20, begun=200, ended=200)

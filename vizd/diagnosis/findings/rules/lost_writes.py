@@ -50,7 +50,8 @@ class _Counts(msgspec.Struct, array_like=True):
     def count(self, begun: int, ended: int) -> None:
         """Process a report of the engine."""
         self.open += begun - ended
-        self.rate = (self.rate + ended) / 2
+        # A mean that started at 0 would make the usual rate of a new engine look like a backlog.
+        self.rate = (self.rate + ended) / 2 if self.rate else ended
         if not self.overdue_ms:
             self.peak_rate = max(self.rate, 0.99 * self.peak_rate)
 
