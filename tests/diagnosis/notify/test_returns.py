@@ -62,6 +62,11 @@ class StartTests(FaultCase):
         outcome = self.play(*faults, start, nodes=5, seed=85001, silences=(Silence(Span(43, 180), frozenset({3})),))
         self.assertEqual(self.titles(outcome)[-1], "Node 2 is down: its start hangs.")
 
+    def test_a_slow_start_does_not_hide_that_a_further_leave_stops_a_shard(self) -> None:
+        leaves = Fault(Kind.LEAVE, 50, {2: 120}, amount=45), Fault(Kind.LEAVE, 82, {1: 120})
+        outcome = self.play(Fault(Kind.FREEZE, 35, {5: 120}), *leaves, nodes=5)
+        self.assertIn("node 1 has left", self.titles(outcome)[-1])
+
     def test_an_outage_pages_without_swim_while_a_start_keeps_failing(self) -> None:
         faults = Fault(Kind.FREEZE, 10, {1: 80}), Fault(Kind.FAILING_START, 40, {2: 80}, amount=1)
         _, outage = self.play(*faults, nodes=5, has_swim=False).rings

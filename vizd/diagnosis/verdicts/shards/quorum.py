@@ -84,7 +84,7 @@ class _Replicas(NamedTuple):
     :ivar size: the size of the group. There can be more ``voters`` while a new replica replaces an old one.
     :ivar forgotten: the number of replicas whose nodes are no members any more.
     :ivar leader: the node that was elected last, if it has not stepped down.
-    :ivar stalled: the replicas that store no writes.
+    :ivar stalled: the replicas that store no writes, with the doubtful ones that have the shard closed.
     :ivar doubtful: the replicas that are no voters, because they may have moved.
     :ivar unopened: the voters that have restarted, and are known to have the shard closed.
     """
@@ -172,6 +172,8 @@ class Quorums:
 
         doubtful = tuple(sorted(group.replicas.keys() - voters))
         stalled = tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node))
+        if doubtful:
+            stalled += tuple(node for node in doubtful if self._has_not_reopened(group, node))
         unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
         if unopened and leader is not None and self._have_voted(shard, voters, unopened):
             unopened = ()
