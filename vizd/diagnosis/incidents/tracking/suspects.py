@@ -91,9 +91,9 @@ class Suspects:
 
     def _needed_nodes(self, status: ShardStatus, from_ms: int) -> Sequence[int]:
         """Return the nodes whose failure can explain that a shard has taken no writes since ``from_ms``."""
-        # The status lacks a process that has not opened the shard, such as a twin.
-        shard = self._cluster.shards.evidence[status.shard]
-        not_back = filter(self._cluster.members.deaths.is_awaiting_work, shard.nodes)
+        # The status lacks a process that has not opened the shard, such as a twin. A mere risk is not blamed on that.
+        candidates = self._cluster.shards.evidence[status.shard].nodes if status.is_stopped else set()
+        not_back = filter(self._cluster.members.deaths.is_awaiting_work, candidates)
         replicas = sorted({*status.replicas, *not_back})
         if status.writes_reason == "no-leader":
             # A replica that has been away for long has not kept the others from an election before.
