@@ -277,6 +277,13 @@ class Notice(msgspec.Struct):
         """Note incidents that have become a part of this one."""
         self.merged_ids = tuple(dict.fromkeys([*self.merged_ids, *ids]))[-_MAX_MERGED_IDS:]
 
+    def renamed(self, incident_id: str) -> Notice:
+        """Return it as the notice of an incident that has had none, and has taken over its own."""
+        notice = msgspec.structs.replace(self, id=incident_id)
+        # The reports of a page that still waits are recognized by the id.
+        notice._add_reports(self._held_faults)
+        return notice
+
     def include(self, part: Notice, shared_shards: int) -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
         held_faults = self._held_faults | part._held_faults

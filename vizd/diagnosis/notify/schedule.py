@@ -238,7 +238,7 @@ class Schedule:
             )
             notices[whole_id].include(part, shared_shards)
         else:
-            notices[whole_id] = msgspec.structs.replace(part, id=whole_id)
+            notices[whole_id] = part.renamed(whole_id)
         notices[whole_id].add_merged_ids([*part.merged_ids, part_id])
 
     def _drop_excess(self) -> None:
