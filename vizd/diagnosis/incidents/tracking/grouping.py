@@ -159,6 +159,7 @@ class Groups:
             return []
         peers = self._peers_in_outage(problem.node)
         record = self._record_about_absence_of(peers) or self._record_about_storage_of(peers)
+        record = record or self._record_about_start_of(peers - {problem.node})
         return [record] if record else []
 
     def _note_lasting(self, record: Record, problems: Iterable[Problem]) -> None:
@@ -190,7 +191,9 @@ class Groups:
             whole.include(part)
             del self.records[part.id]
             self._note_lasting(whole, part.problems)
-            self._merges.append(Merge(part_id=part.id, whole_id=whole.id))
+            # A part that has opened in this window gets no version, so nobody could follow its own parts through it.
+            earlier = (each._replace(whole_id=whole.id) if each.whole_id == part.id else each for each in self._merges)
+            self._merges = deque([*earlier, Merge(part_id=part.id, whole_id=whole.id)])
         return whole
 
     def take_merges(self) -> Iterator[Merge]:
@@ -296,7 +299,8 @@ class Groups:
         for shard in self._cluster.shards.of_node(node):
             status = self._cluster.statuses.shards[shard]
             if status.at_risk or status.is_stopped:
-                peers.update(status.replicas)
+                # ``status.replicas`` lacks a process that has not opened the shard.
+                peers |= self._cluster.shards.evidence[shard].nodes
         return peers
 
     def _record_about_absence_of(self, nodes: Iterable[int]) -> Record | None:
@@ -313,5 +317,13 @@ class Groups:
         for record in self.records.values():
             failures = (problem for problem in record.lasting if problem.stops_replicas and problem.node in nodes)
             if any(problem.rule_class.severity == CRITICAL for problem in failures):
+                return record
+        return None
+
+    def _record_about_start_of(self, nodes: Collection[int]) -> Record | None:
+        """Return a critical incident in which one of these nodes keeps restarting, or hangs in its start."""
+        for record in self.records.values():
+            is_about = any(problem.traits.explains_absence and problem.node in nodes for problem in record.lasting)
+            if is_about and record.severity == CRITICAL:
                 return record
         return None
