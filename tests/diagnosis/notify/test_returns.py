@@ -7,6 +7,8 @@ from tests.support.stories.play import play
 from tests.support.stories.receivers import CHAT
 from tests.support.stories.story import TAKEOVER_S, DaemonFault, Fault, Kind, Silence, Span, Story
 
+_SLOW_STARTS_OF_LEADERS = Fault(Kind.CRASH, 10, {3: 13}), Fault(Kind.LEAVE, 22, {1: 60, 2: 60}, amount=33)
+
 
 class TwinTests(FaultCase):
     def test_an_outage_that_pages_before_the_confirmation_names_the_twin(self) -> None:
@@ -67,6 +69,18 @@ class StartTests(FaultCase):
         outcome = self.play(Fault(Kind.FREEZE, 35, {5: 120}), *leaves, nodes=5)
         self.assertIn("node 1 has left", self.titles(outcome)[-1])
 
+    def test_a_start_that_hangs_pages_although_its_restart_has_joined_an_incident_without_a_page(self) -> None:
+        faults = Fault(Kind.HANGING_START, 5, {5: 70}), Fault(Kind.HANGING_START, 40.5, {6: 105})
+        self.assertIn("6", self.titles(self.play(*faults, nodes=6, seed=92060))[-1])
+
+    def test_slow_starts_that_stop_busy_shards_page_without_swim(self) -> None:
+        outcome = self.play(*_SLOW_STARTS_OF_LEADERS, has_swim=False)
+        self.assertIn("probably take no writes", outcome.rings[0].told.text)
+
+    def test_they_are_quiet_if_the_clients_have_stopped_before(self) -> None:
+        outcome = self.play(*_SLOW_STARTS_OF_LEADERS, has_swim=False, idle=(Span(17, 65),))
+        self.assertEqual(outcome.rings, [])
+
     def test_an_outage_pages_without_swim_while_a_start_keeps_failing(self) -> None:
         faults = Fault(Kind.FREEZE, 10, {1: 80}), Fault(Kind.FAILING_START, 40, {2: 80}, amount=1)
         _, outage = self.play(*faults, nodes=5, has_swim=False).rings
@@ -105,6 +119,13 @@ class FreezeTests(FaultCase):
         self.assertEqual(warnings, ["WARNING: Node 2 does not answer."])
 
 
+class MergeTests(FaultCase):
+    def test_an_alert_closes_if_its_incident_joins_one_that_joins_a_third_at_once(self) -> None:
+        faults = Fault(Kind.LOST_WRITE, 10, {4: 11}), Fault(Kind.FREEZE, 50.5, dict.fromkeys((1, 2, 4, 5), 70))
+        outcome = self.play(*faults, nodes=5, seed=92027, has_swim=False)
+        self.assertEqual([ring.is_open(outcome.end_s) for ring in outcome.rings], [True, False, False])
+
+
 class DiskTests(FaultCase):
     def test_a_shard_has_no_planned_stop_while_a_replica_with_a_full_disk_stays(self) -> None:
         faults = Fault(Kind.FULL_DISK, 10, {1: 70}), Fault(Kind.LEAVE, 30, dict.fromkeys((2, 3, 4, 5), 70))
@@ -115,6 +136,10 @@ class DiskTests(FaultCase):
         earlier = Fault(Kind.LEAVE, 45, {5: 55}), Fault(Kind.STALL, 72.5, {5: 97})
         faults = *earlier, Fault(Kind.HANGING_START, 70.5, {3: 113.5}), Fault(Kind.FULL_DISK, 111, {5: 145})
         self.assertIn("disk of node 5 is full", self.play(*faults, nodes=5, seed=81177).rings[-1].told.text)
+
+    def test_a_full_disk_that_stops_shards_beside_a_failing_start_rings_once(self) -> None:
+        faults = Fault(Kind.FAILING_START, 10, {1: 60}, amount=12), Fault(Kind.FULL_DISK, 40, {3: 60})
+        self.assertEqual(len(self.play(*faults, seed=92356, has_swim=False).rings), 2)
 
     def test_an_outage_also_names_the_full_disks_that_it_does_not_need(self) -> None:
         [ring] = self.play(Fault(Kind.FULL_DISK, 10, {1: 25, 2: 25, 5: 25}), nodes=7).rings

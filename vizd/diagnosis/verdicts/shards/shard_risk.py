@@ -73,11 +73,27 @@ class RiskJudge:
         # An election is no risk by itself, and does not end one.
         if reason == "electing":
             return shard.trouble_ms is not None and not self._has_late_leader(shard, quorum)
+        if reason == "partly-open" and self._awaits_starts(shard, quorum):
+            return True
         # Just after an outage, the new processes may not have reported the shard yet. A shard that stays closed for
         # longer only lacks clients.
         if reason in UNOPENED_REASONS:
             return self.has_outage(shard) and self._is_soon_after_return(shard, quorum, _ENGINE_REPORT_MS)
         return False
+
+    def _awaits_starts(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether a shard wrote until some of its nodes ended, and their new processes do not work yet.
+
+        If all its nodes have restarted, the clients were probably stopped for that.
+        """
+        deaths = self._members.deaths
+        # With Swim, the other members confirm the death of such a node, and the page can name its cause.
+        starting = filter(deaths.is_awaiting_work, quorum.voters)
+        ends_ms = [deaths.by_node[node].ended_ms for node in starting if not self._members[node].reports_swim]
+        progress = shard.progress
+        if not (0 < len(ends_ms) < len(quorum.voters) and shard.reports_commits and progress.is_used):
+            return False
+        return max(ends_ms) - progress.written_ms <= progress.overdue_after_ms
 
     def _has_errors(self, node: int) -> bool:
         """Return whether the probe of a node, or the writes of its clients, have last ended with errors."""
