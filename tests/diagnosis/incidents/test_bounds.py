@@ -115,6 +115,35 @@ class OverlapTests(SynchronousTestCase):
         faults = stall, Fault(Kind.CRASH, 18.5, {4: 38}), Fault(Kind.PARTITION, 25.5, {3: 41.5})
         self.check_bound(Story(901284, 4, faults, downtimes=(Span(13.5, 22),), daemon_fault=DaemonFault.KILL))
 
+    def test_a_restart_hides_a_stall_with_a_few_writes_long_before_the_outage_is_found(self) -> None:
+        crashes = Fault(Kind.CRASH, 20, {1: 33.5, 3: 44}), Fault(Kind.FREEZE, 21.5, {2: 42})
+        self.check_bound(Story(900916, 3, (Fault(Kind.STALL, 16, {1: 42.5}, amount=1), *crashes)))
+
+    def stall_without_clients(self, until_s: float) -> Story:
+        faults = Fault(Kind.STALL, 15, {1: until_s}, amount=1), Fault(Kind.LEAVE, 20, {3: 35.5})
+        pauses = {"downtimes": (Span(29.5, 33.5),), "idle": (Span(20, until_s + 4.5),)}
+        return Story(900469, 3, faults, has_swim=False, daemon_fault=DaemonFault.KILL, **pauses)
+
+    def test_a_stall_goes_on_while_no_client_writes(self) -> None:
+        self.check_bound(self.stall_without_clients(until_s=50))
+
+    def test_it_has_no_upper_bound_if_the_clients_do_not_return_in_time(self) -> None:
+        outcome = play(self.stall_without_clients(until_s=80))
+        self.assertRegex(outcome.chat[1].text, "^ENDED.* for at least")
+
+    def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
+        stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)
+        faults = Fault(Kind.CRASH, 15.5, {2: 38.5}), Fault(Kind.PARTITION, 23, {1: 50.5}), stall
+        self.check_bound(Story(900534, 3, faults, downtimes=(Span(26, 36),)))
+
+    def test_a_crash_hides_that_the_disk_of_an_idle_node_has_hung(self) -> None:
+        faults = Fault(Kind.CRASH, 10, {3: 35}), Fault(Kind.HANGING_DISK, 16, {2: 35}), Fault(Kind.CRASH, 20, {2: 35})
+        self.check_bound(Story(1, 3, faults, idle=(Span(5, 34),)))
+
+    def test_the_stall_of_a_follower_does_not_count_while_the_other_replicas_write(self) -> None:
+        faults = Fault(Kind.STALL, 10, {1: 60}, amount=1), Fault(Kind.CRASH, 35, {2: 55, 3: 55})
+        self.assertRegex(play(Story(4, 3, faults)).chat[-1].text, r"for up to 2[0-9] s")
+
     def test_a_single_fault_has_a_close_bound(self) -> None:
         for fault in Fault(Kind.CRASH, 15, {2: 35, 3: 35}), Fault(Kind.STALL, 15, {2: 35}):
             self.assertRegex(play(Story(1, 3, (fault,))).chat[-1].text, r"for (up to )?2[0-2] s")

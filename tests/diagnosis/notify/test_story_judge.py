@@ -208,6 +208,14 @@ class StatementTests(SynchronousTestCase):
             outcome = outcome_of(news=(page, listing, end), stops=[stop(0, 45.5, 120), stop(0, 200, 220)])
             self.assertEqual(len(list(find_wrong_durations(story_of(), outcome))), count, (impact, state))
 
+    def test_nor_if_another_incident_has_paged_for_it_and_gives_its_duration_later(self) -> None:
+        end = told(150, "ENDED: Node 2 died.", "Impact: 1 shard took no writes for up to 20 s.", to_s=120)
+        for paged_id, count in ("b", 0), ("c", 1), (end.incidents[0]["id"], 1):
+            page = told(105, "CRITICAL: The disk of node 1 is full.", NO_WRITES, id=paged_id)
+            other_end = told(250, "ENDED: A disk was full.", "1 shard took no writes for 2 min.", id="b", to_s=220)
+            outcome = outcome_of(news=(page, end, other_end), stops=[stop(0, 45.5, 65), stop(0, 100, 220)])
+            self.assertEqual(len(list(find_wrong_durations(story_of(), outcome))), count, paged_id)
+
     def test_an_absence_may_not_be_too_short(self) -> None:
         self.assertTrue(self.is_false(told(150, "ENDED: Node 2 did not answer for 6 s.", to_s=51)))
         self.assertFalse(self.is_false(told(150, "ENDED: Node 2 did not answer for 1 min 12 s.", to_s=120)))

@@ -55,6 +55,7 @@ def _short_outage(story: Story, outcome: Outcome, told: Told) -> Iterator[str]:
     # An incident can date back to a leave or a lost write, and so span an outage whose own incident has ended.
     own = [span for span in stops if span.overlaps(*_span_of(told)) and not _was_reported(outcome, span, told.at_s)]
     own = [span for span in own if not _was_listed(outcome, span, told.at_s)]
+    own = [span for span in own if not _is_left_to_other(outcome, span, told)]
     # One that was over under its silence is never sent.
     own = [span for span in own if not all(map(story.is_silenced, span))]
     longest_s = max((min(span.to_s, told.at_s) - span.from_s for span in own), default=0)
@@ -73,6 +74,16 @@ def _was_listed(outcome: Outcome, stop: Span, before_s: float) -> bool:
     paged_ids = {told.incidents[0]["id"] for told in outcome.chat if stop.has(told.at_s) and names(told, OUTAGE)}
     listed = (each for told in outcome.chat if stop.to_s <= told.at_s < before_s for each in told.incidents[1:])
     return any(each["state"] == "ended" and each["id"] in paged_ids for each in listed)
+
+
+def _is_left_to_other(outcome: Outcome, stop: Span, end: Told) -> bool:
+    """Return whether only other incidents have paged for this stop, and one of these says later how long it was."""
+    own = end.incidents[0]
+    paged_ids = {told.incidents[0]["id"] for told in outcome.chat if stop.has(told.at_s) and names(told, OUTAGE)}
+    if not paged_ids.isdisjoint({own["id"], *own.get("merged_ids", ())}):
+        return False
+    later = (told.incidents[0] for told in outcome.chat if told.at_s > end.at_s and _OUTAGE.search(told.text))
+    return any(each["state"] == "ended" and paged_ids & {each["id"], *each.get("merged_ids", ())} for each in later)
 
 
 def _short_absence(story: Story, told: Told) -> Iterator[str]:

@@ -30,7 +30,7 @@ from vizd.diagnosis.incidents.text.topics import HeldTopics
 from vizd.diagnosis.incidents.tracking.absences import Absences, current_links, take_back_restarts
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.grouping import Groups
-from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks
+from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks, end_whole_outage
 from vizd.diagnosis.incidents.tracking.measurements import Measurements
 from vizd.diagnosis.incidents.tracking.observation import Observer
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL
@@ -185,7 +185,8 @@ class Incidents:
         self._end_incidents_that_are_over(now_ms)
         self._measure_due(now_ms)
         for record in self._groups.records.values():
-            if condense(record, now_ms) or drop_disproved_risks(record, self._cluster.shards.evidence):
+            has_recovered = end_whole_outage(record, self._cluster)
+            if condense(record, now_ms) or drop_disproved_risks(record, self._cluster.shards.evidence) or has_recovered:
                 self._descriptions.note_change([record])
         self._responses.follow(self._groups.records.values())
         self._writer.write_changes(self._groups.records.values())

@@ -170,6 +170,8 @@ class Cluster:
             return
         elif event.facet.kind in _KINDS_OF_SPANS:
             self.spans.process_event(event)
+            if event.kind == "L0Stall":
+                self.shards.events.process_stall(event)
         elif type_name == "Requests":
             self.client_writes.process_requests(event)
         elif event.kind == "Operations":

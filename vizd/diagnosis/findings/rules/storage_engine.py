@@ -13,6 +13,7 @@ from vizd.diagnosis.findings.rule import Guidance, NodeRule, Subjects, Wording, 
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.diagnosis.verdicts.shards.stalls import KEEPING_UP
 from vizd.diagnosis.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span, is_l0_stall, subject_of
 from vizd.diagnosis.verdicts.storage.spans import STALL_LASTS_MS, OpenSpan, SpanChange
 
@@ -30,10 +31,8 @@ _COUNTED_MS = 1_100
 """``Lsm.Operations`` counts the writes of about this time before it, or since the previous such event."""
 _MAX_WAITING = 2**32
 """No count has more writes, so a higher number of waiting ones would change nothing."""
-_KEEPING_UP = 0.75
-"""An engine keeps up with its clients if it ends this share of the writes that begin. Their number varies."""
 _MAX_DELAY_COUNTS = 4
-"""It does not if more writes wait than it ends in so many counts. Then few begin only because the clients wait."""
+"""An engine does not keep up if more writes wait than it ends in so many counts. Few begin while the clients wait."""
 _KEEPS_UP_MS = 1_600
 """A count that has shown this holds until the next one is overdue."""
 _SHORT_STALL_MS = 2_500
@@ -147,7 +146,7 @@ class StallWithoutCompaction(NodeRule):
         # The first count after the start of a stall also has writes that ended before it.
         are_writes_later = stall.has_count or event.ts - stall.ts > _COUNTED_MS
         stall = stall._replace(has_count=True, waiting=waiting)
-        keeps_up = ended >= _KEEPING_UP * begun and 0 < waiting <= _MAX_DELAY_COUNTS * ended
+        keeps_up = ended >= KEEPING_UP * begun and 0 < waiting <= _MAX_DELAY_COUNTS * ended
         if are_writes_later and ended > max(0, unfinished):
             del self._stalls[event.engine]
             self._end_stall(event, is_harmless=event.ts - stall.ts <= _SHORT_STALL_MS)

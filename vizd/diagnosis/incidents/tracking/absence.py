@@ -84,6 +84,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     :ivar count: the number of similar absences of the node that it stands for. It has their elections and links, too.
     :ivar label: that of the process that went away; empty if its name is not known.
     :ivar is_start_unknown: it may have begun before ``since_ms``, while the daemon did not run.
+    :ivar disk_failed_ms: since when the disk of the node had failed as it went away; 0 if it had not.
     """
 
     number: int
@@ -101,6 +102,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     count: int = 1
     label: str = ""
     is_start_unknown: bool = False
+    disk_failed_ms: int = 0
 
     def has_been(self, kind: str) -> bool:
         """Return whether it has had this kind at any time."""

@@ -210,6 +210,7 @@ class Absences:
         label = members.labels[node] if self._cluster.node_name(node) else ""
         absence = Absence(self.count, node, members.incarnation(node), since_ms, kind, label=label)
         absence.is_start_unknown = self._downtime.hides_start(node, since_ms)
+        absence.disk_failed_ms = self._cluster.shards.disks.probes.failed_since_ms(node)
         self.newest[node] = absence
         return absence
 

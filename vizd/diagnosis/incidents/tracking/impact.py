@@ -6,32 +6,32 @@ template, ``[a|b]`` has the forms for one shard and for several.
 """
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from vizd.diagnosis.incidents.incident import Impact
-from vizd.diagnosis.incidents.spans import ProblemSpan, Stopwatch, join_spans, overlap
+from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
-from vizd.diagnosis.incidents.tracking.downtime import COUNTED_MS, Downtime
-from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, shards_of
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
+from vizd.diagnosis.incidents.tracking.outage_bounds import earliest_start_ms, has_ended_too_early, has_recovered
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.phrases import duration_text, shard_count, upper_bound_text
-from vizd.diagnosis.verdicts.shards.progress import Progress
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
-from vizd.diagnosis.verdicts.storage.span import STALL
 
-__all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of", "impact_sentences"]
+__all__ = [
+    "count_outages",
+    "drop_disproved_risks",
+    "end_whole_outage",
+    "impact_clauses",
+    "impact_of",
+    "impact_sentences",
+]
 
 _EXACT_MS = 1_000
 """If a single shard has stopped for certain in all of its outage but this time, the duration needs no "up to"."""
-_WITHOUT_OUTAGE = ("majority", "quiet", "unreported", "left")
-"""The values of ``writes_reason`` with which a shard takes writes, or is not expected to."""
-_CAUSE_MS = 30_000
-"""An outage is noticed within this time of the failure that has caused it."""
-_UNFOUND_MS = 15_000
-"""A failure that ends the writes of a shard has a finding within this time. A longer pause is due to the clients."""
 
 
 def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
@@ -46,7 +46,7 @@ def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     stops = record.time_stopped.until(now_ms).counted
     for problem, _ in lasting:
         _add_earlier_spells(record, problem)
-        # During a certain outage, the risk of a shard comes and goes with the evidence. That is no repeat.
+        # During a certain outage, the risk of a shard ends and begins again as evidence arrives. That is no repeat.
         has_begun_in_stop = any(from_ms <= problem.from_ms < to_ms for from_ms, to_ms in stops)
         if problem.traits.writes_reason or not has_begun_in_stop:
             record.most_stops = max(record.most_stops, problem.spells)
@@ -66,102 +66,26 @@ def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in current], now_ms)
     if current:
-        _count_whole_outage(record, current, cluster, downtime)
-    elif record.time_in_outage.running_since_ms is None:
-        _take_back_recovery(record, cluster)
-    elif not _lacks_recovery(record, statuses) and not _stalled_shards(record, cluster):
-        record.time_in_outage = record.time_in_outage.until(now_ms)
-
-
-def _take_back_recovery(record: Record, cluster: Cluster) -> None:
-    """Let an outage go on if the writes that seemed to end it were the few of a stall, which is found only now."""
-    ended_ms = record.time_in_outage.paused_ms
-    if cluster.time.now_ms - ended_ms > _CAUSE_MS:
-        return
-    starts_ms = _stall_starts_ms(cluster, _stalled_shards(record, cluster))
-    if min(starts_ms, default=NEVER_MS) <= ended_ms:
+        from_ms = earliest_start_ms(record, current, cluster, downtime)
+        record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=from_ms))
+    elif record.time_in_outage.running_since_ms is None and has_ended_too_early(record, cluster):
+        ended_ms = record.time_in_outage.paused_ms
         record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=ended_ms))
+    else:
+        end_whole_outage(record, cluster)
 
 
-def _stalled_shards(record: Record, cluster: Cluster) -> list[ShardStatus]:
-    """Return the shards that an incident lists, and that a stall stops now."""
-    listed = shards_of(record.problems).union(*(absence.new_leaders for absence in record.absences))
-    known = listed & cluster.statuses.shards.keys()
-    return [cluster.statuses.shards[shard] for shard in known if _is_stopped_by_stall(cluster, shard)]
+def end_whole_outage(record: Record, cluster: Cluster) -> bool:
+    """Pause ``time_in_outage`` if the shards are known to take writes again, and return whether it has paused now.
 
-
-def _is_stopped_by_stall(cluster: Cluster, number: int) -> bool:
-    shard = cluster.shards.evidence[number]
-    if not shard.stalled:
+    A write can show that without any change of a verdict, so call this each second.
+    """
+    whole = record.time_in_outage
+    has_current_outage = bool(record.outages) and record.outages[-1][1] is None
+    if whole.running_since_ms is None or has_current_outage or not has_recovered(record, cluster):
         return False
-    # The verdict can count on a replica that is cut off, and the few writes of the stall then seem to confirm it.
-    replicas = cluster.statuses.shards[number].replicas
-    working = set(filter(cluster.members.is_up, replicas)) - shard.stalled
-    return shard.is_stalled_in_trouble or 2 * len(working) <= len(replicas)
-
-
-def _stall_starts_ms(cluster: Cluster, shards: Iterable[ShardStatus]) -> list[int]:
-    """Return the starts of the stalls in some shards that have not been seen to end, with or without findings."""
-    engines = ((node, status.shard) for status in shards for node in status.replicas)
-    return [stall.span.from_ms for engine in engines for stall in cluster.spans.of_engine(engine, STALL)]
-
-
-def _lacks_recovery(record: Record, statuses: Statuses) -> bool:
-    """Return whether a shard of an incident may still take no writes. Its problem can end for lack of evidence."""
-    shards = record.stopped_shards | record.risk_shards | shards_of(record.lasting)
-    return any(statuses.shards[shard].writes_reason not in _WITHOUT_OUTAGE for shard in shards & statuses.shards.keys())
-
-
-def _count_whole_outage(
-    record: Record, current: Sequence[tuple[Problem, ShardStatus]], cluster: Cluster, downtime: Downtime
-) -> None:
-    """Count the time from the failure that has stopped a shard until the shard is known to take writes again."""
-    failures = _failures(record)
-    starts_ms = []
-    for problem, status in current:
-        shard = cluster.shards.evidence[status.shard]
-        # The shard may have been at risk before, for too short a time for a finding.
-        noticed_ms = min(problem.current_from_ms, shard.trouble_ms or NEVER_MS)
-        causes_ms = [_failed_since_ms(failures[node], noticed_ms) for node in status.replicas if node in failures]
-        recent_ms = sorted(at_ms for at_ms in causes_ms if 0 <= noticed_ms - at_ms <= _CAUSE_MS)
-        # The shard has worked without the replicas that failed earlier, but only while it had a majority.
-        fatal_count = (len(status.replicas) + 1) // 2
-        older_count = sum(at_ms < noticed_ms - _CAUSE_MS for at_ms in causes_ms)
-        cause_ms = max(recent_ms[: max(1, fatal_count - older_count)], default=noticed_ms)
-        starts_ms.append(_worked_until_ms(shard.progress, cause_ms))
-        starts_ms.append(downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record))
-    from_ms = min(starts_ms)
-    # One stall can stop a shard, if that replica leads it. The few writes that still end hide this.
-    shards = [*(status for _, status in current), *_stalled_shards(record, cluster)]
-    stalls_ms = _stall_starts_ms(cluster, shards)
-    found_stalls = (problem for problem in record.problems if problem.rule_class.stops_engine)
-    stalls_ms += [stall.current_from_ms for stall in found_stalls if overlap(stall.span, (from_ms, None))]
-    recent_stalls_ms = [at_ms for at_ms in stalls_ms if from_ms - at_ms <= _CAUSE_MS]
-    from_ms = min([from_ms, *recent_stalls_ms])
-    record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=from_ms))
-
-
-def _worked_until_ms(progress: Progress, cause_ms: int) -> int:
-    """Return until when a shard has worked: until its known cause, unless its writes have ended before that."""
-    # An earlier failure can lack a finding, as when a disk hangs and its node then dies.
-    has_paused_before = progress.is_used and COUNTED_MS < cause_ms - progress.written_ms <= _UNFOUND_MS
-    return progress.written_ms - COUNTED_MS if has_paused_before else cause_ms
-
-
-def _failures(record: Record) -> dict[int, list[ProblemSpan]]:
-    """Return the times in which each node of an incident was away, or stored no writes."""
-    spans: dict[int, list[ProblemSpan]] = {}
-    for absence in record.absences:
-        spans.setdefault(absence.node, []).append(absence.span)
-    for problem in record.problems:
-        if problem.stops_replicas and problem.node is not None:
-            spans.setdefault(problem.node, []).append((problem.current_from_ms, problem.to_ms))
-    return spans
-
-
-def _failed_since_ms(failures: Sequence[ProblemSpan], at_ms: int) -> int:
-    """Return the start of the first of a node's failures that had not ended by an instant; else ``NEVER_MS``."""
-    return min((from_ms for from_ms, to_ms in failures if to_ms is None or to_ms >= at_ms), default=NEVER_MS)
+    record.time_in_outage = whole.until(cluster.time.now_ms)
+    return True
 
 
 def _add_earlier_spells(record: Record, problem: Problem) -> None:

@@ -52,6 +52,7 @@ class Progress(msgspec.Struct, array_like=True):
     :ivar churn: the number of unplanned elections in a row, whether or not it has written between them.
     :ivar resumed_ms: when it last wrote after a short pause in which a write was overdue.
     :ivar earlier_gap_ms: ``gap_ms`` before that pause.
+    :ivar worked_ms: the time of its last write that was not one of the few in a stall. See ``stalls``.
     """
 
     written_ms: int = 0
@@ -66,6 +67,7 @@ class Progress(msgspec.Struct, array_like=True):
     churn: int = 0
     resumed_ms: int = 0
     earlier_gap_ms: int = _MAX_GAP_MS
+    worked_ms: int = 0
 
     def note_write(self, now_ms: int) -> None:
         """Record that the shard has written."""

@@ -41,6 +41,8 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     :ivar counts_writes: the replica reports the writes that it applies.
     :ivar applied_ms: when it last reported some, by the clock of the log; else 0.
     :ivar steady_since_ms: since when it has reported them without an unusual pause, up to ``applied_ms``.
+    :ivar stalled_ms: since when its engine stalls, as far as no write has disproved that; else 0. See ``stalls``.
+    :ivar last_stall_ms: when it last reported a stall.
     """
 
     first_s: int
@@ -50,6 +52,8 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     counts_writes: bool = False
     applied_ms: int = 0
     steady_since_ms: int = 0
+    stalled_ms: int = 0
+    last_stall_ms: int = 0
 
 
 class Group(msgspec.Struct, array_like=True):

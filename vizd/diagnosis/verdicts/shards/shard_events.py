@@ -17,6 +17,7 @@ from vizd.diagnosis.verdicts.shards.new_writes import may_be_refuted
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
+from vizd.diagnosis.verdicts.shards.stalls import KEEPING_UP, note_keeping_up, note_stall, note_working
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.replica_fsyncs import FSYNC, ReplicaFsyncs
@@ -134,6 +135,8 @@ class ShardEvents:
         if at_ms - replica.applied_ms > shard.progress.steady_pause_ms:
             replica.steady_since_ms = at_ms
         replica.applied_ms = at_ms
+        if replica.stalled_ms and event.data["writes_ended"] >= KEEPING_UP * event.data["writes_begun"]:
+            note_keeping_up(shard, node, at_ms)
         self._members.note_write(node, shard.leadership.current_winner(self._members), at_ms)
         status = self._statuses.shards.get(number)
         if status is not None and may_be_refuted(status):
@@ -147,6 +150,13 @@ class ShardEvents:
         is_doubted = node in self._members and bool(self._members[node].missed_by)
         if self._members.reports or is_doubted or self._members.deaths.is_awaiting_work(node):
             self._note_contact(shard, at_ms)
+
+    def process_stall(self, event: Event) -> None:
+        """Process that an engine reports a stall."""
+        shard = None if event.shard is None else self._store.evidence.get(event.shard)
+        replica = None if shard is None else shard.group.replicas.get(event.subject_node)
+        if replica is not None and not event.restated:
+            note_stall(replica, event_time_ms(event, self._members, self._time.now_ms))
 
     def _note_contact(self, shard: Shard, at_ms: int) -> None:
         """Process that the replicas which apply writes together with their leader reach each other."""
@@ -168,6 +178,7 @@ class ShardEvents:
         committed_s = min(at_ms // 1_000, self._time.second)
         shard.leadership.committed_s = max(committed_s, shard.leadership.committed_s)
         shard.progress.note_write(self._time.now_ms)
+        note_working(shard, leader, at_ms)
         self._client_writes.process_commit(leader)
         status = self._statuses.shards.get(number)
         if status is not None and status.writes_reason in _CHANGED_BY_COMMITS:

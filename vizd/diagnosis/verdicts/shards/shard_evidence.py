@@ -91,6 +91,16 @@ class Shard(msgspec.Struct, array_like=True):
         return self.progress.elected_ms < from_ms and any(replica.applied_ms > last_due_ms for replica in steady)
 
     @property
+    def stalled_ms(self) -> int:
+        """The earliest ``stalled_ms`` of its replicas; 0 if none stalls. Unlike ``stalled``, this needs no finding."""
+        return min([each.stalled_ms for each in self.group.replicas.values() if each.stalled_ms], default=0)
+
+    @property
+    def last_stall_ms(self) -> int:
+        """When one of its replicas last reported a stall; 0 if none has."""
+        return max((each.last_stall_ms for each in self.group.replicas.values()), default=0)
+
+    @property
     def is_stalled_in_trouble(self) -> bool:
         """Whether it is in trouble, and one of its engines stalls. A few writes still end then, and are no recovery."""
         return self.trouble_ms is not None and bool(self.stalled)

@@ -82,6 +82,17 @@ class DiskProbes:
         probe = self.evidence.get(node)
         return probe.slow_ms if probe and self._members.is_talking(node) else None
 
+    def failed_since_ms(self, node: int) -> int:
+        """Return since when the probes of a node fail, hang, or are so slow that they may hang; else 0."""
+        probe = self.evidence.get(node)
+        if probe is None or probe.state == UNUSABLE:
+            return 0
+        if probe.state != WORKING:
+            return probe.since_ms
+        # A disk that has only been slow for long has not failed.
+        slow_ms = probe.slow_ms or 0
+        return slow_ms if probe.reported_ms - slow_ms <= HANGING_MS else 0
+
     def free_space(self, node: int) -> FreeSpace | None:
         """Return the free space of a node's disk, and its trend; ``None`` unless its probe works and measures it."""
         probe = self.evidence.get(node)

@@ -240,7 +240,7 @@ class Disks:
             return
         # A node that is away or partitioned may not get the writes of its leaders, so its disk is not to blame.
         if not self._members.is_up(node):
-            disk.missed = 0
+            self.excuse_missed_writes(node)
         # Its run has ended with its stream or its process, which says nothing about its disk.
         has_restarted = member.process_ms > disk.fsync_ms
         if member.is_away or has_restarted:
