@@ -118,6 +118,17 @@ class FreezeTests(FaultCase):
         warnings = [told.title for told in outcome.chat if told.title.startswith("WARNING")]
         self.assertEqual(warnings, ["WARNING: Node 2 does not answer."])
 
+    def test_nor_is_it_if_it_continues_while_the_daemon_is_frozen(self) -> None:
+        freeze = Fault(Kind.FREEZE, 15.5, {2: 33})
+        outcome = self.play(freeze, downtimes=(Span(24, 46),), daemon_fault=DaemonFault.FREEZE, seed=901367)
+        self.assertRegex(outcome.chat[-1].title, "^ENDED: Node 2 did not answer")
+
+    def test_nor_if_it_has_missed_another_frozen_node_while_the_daemon_was_frozen(self) -> None:
+        faults = Fault(Kind.FREEZE, 18.5, {2: 30.5}), Fault(Kind.FREEZE, 20.5, {1: 45})
+        story = Story(901196, 3, faults, downtimes=(Span(12, 22),), daemon_fault=DaemonFault.FREEZE)
+        outcome = play(replace(story, faults=(Fault(Kind.FULL_DISK, 16, {2: 40}), *faults), idle=(Span(17, 36),)))
+        self.assertRegex(outcome.chat[-1].title, "^ENDED: Nodes 1 and 2 did not answer")
+
 
 class MergeTests(FaultCase):
     def test_an_alert_closes_if_its_incident_joins_one_that_joins_a_third_at_once(self) -> None:

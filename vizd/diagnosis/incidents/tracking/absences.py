@@ -48,6 +48,8 @@ __all__ = ["Absences", "current_links", "take_back_restarts"]
 
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
+_MUTUAL_MS = 10_000
+"""The two sides of a partition miss each other within this time."""
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
 _MAX_LINKS = 200
@@ -217,6 +219,12 @@ class Absences:
     def _add_milestones(self, absence: Absence, status: NodeStatus, kind: str, away_ms: int) -> None:
         """Add the milestones for the end of the stream and for ``kind``, unless the absence has them."""
         milestones = absence.milestone_by_kind
+        if status.stream == SILENT and SILENT not in milestones:
+            # It has only seemed partitioned until now. The nodes that it missed meanwhile may be frozen, too.
+            members = self._cluster.members
+            missed = members.reports.by(absence.node)
+            without_data = [node for node in missed if not members.is_talking(node) or members.seems_frozen(node)]
+            absence.links -= {(absence.node, node) for node in without_data}
         if status.stream in (CLOSED, SILENT) and kind != LEFT:
             milestones.setdefault(status.stream, self._milestone(status.stream, away_ms))
         # The milestone of a partition already says that Swim suspects the node.
@@ -299,13 +307,19 @@ class Absences:
             if absence.end and absence.end.at_ms <= report.since_ms:
                 continue
             # A process that was frozen misses the others when it continues. That shows no partition. A late report
-            # does, if the node made it while it was silent.
-            is_from_silence = is_late and report.since_ms >= absence.since_ms
+            # does, if the node made it while it was silent, and at about the time when the others missed it.
+            is_from_silence = is_late and absence.since_ms <= report.since_ms <= _missed_ms(absence) + _MUTUAL_MS
             may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_from_silence
             # Neither does it show one that it misses a node which has sent no data either.
             misses_absent_node = node != report.node and absence.kind != PARTITIONED and self._was_node_away(report)
             if not (may_have_been_frozen or misses_absent_node):
                 absence.links.add((report.reporter, report.node))
+
+
+def _missed_ms(absence: Absence) -> int:
+    """Return when Swim first reported the node of an absence; ``NEVER_MS`` if it has not."""
+    reported = (each for each in absence.milestones if each.kind in (PARTITIONED, SUSPECTED, UNREACHABLE))
+    return min((each.at_ms for each in reported), default=NEVER_MS)
 
 
 def take_back_restarts(members: Members, absences: Sequence[Absence]) -> None:
