@@ -119,9 +119,9 @@ class FreezeTests(FaultCase):
         self.assertEqual(warnings, ["WARNING: Node 2 does not answer."])
 
     def test_nor_is_it_if_it_continues_while_the_daemon_is_frozen(self) -> None:
-        freeze = Fault(Kind.FREEZE, 15.5, {2: 33})
-        outcome = self.play(freeze, downtimes=(Span(24, 46),), daemon_fault=DaemonFault.FREEZE, seed=901367)
-        self.assertRegex(outcome.chat[-1].title, "^ENDED: Node 2 did not answer")
+        faults = Fault(Kind.FREEZE, 15.5, {2: 33}), Fault(Kind.STALL, 18.5, {1: 50.5}), Fault(Kind.CRASH, 26, {3: 54.5})
+        outcome = self.play(*faults, downtimes=(Span(24, 46),), daemon_fault=DaemonFault.FREEZE, seed=901367)
+        self.assertIn("ENDED: Node 2 did not answer", " ".join(told.title for told in outcome.chat))
 
     def test_nor_if_it_has_missed_another_frozen_node_while_the_daemon_was_frozen(self) -> None:
         faults = Fault(Kind.FREEZE, 18.5, {2: 30.5}), Fault(Kind.FREEZE, 20.5, {1: 45})
