@@ -120,15 +120,7 @@ class NodeDisplaced(Rule):
         # An outage pages before Swim confirms a death. A mere risk does not.
         if not self._is_displaced(node):
             troubled = (shard for shard in troubled if self.cluster.statuses.shards[shard].is_stopped)
-        shards = [self.cluster.shards.evidence[shard] for shard in troubled]
-        others = {replica for shard in shards for replica in shard.nodes} - {node}
-        return any(shard.stalled - {node} for shard in shards) or any(map(self._has_failed, others))
-
-    def _has_failed(self, node: int) -> bool:
-        members = self.cluster.members
-        disks = self.cluster.shards.disks
-        is_missing = members.deaths.is_held_dead(node) or not (members.is_up(node) or members.is_interrupted(node))
-        return is_missing or disks.has_bad_probe(node) or disks.has_stopped(node)
+        return self.cluster.shards.has_further_failure(troubled, node)
 
     def _may_be_starting(self, node: int) -> bool:
         """Return whether a twin may be a new process that still starts, while nothing speaks against the node."""

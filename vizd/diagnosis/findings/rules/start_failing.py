@@ -87,16 +87,11 @@ class StartFailing(Rule):
             return _HANGS
         is_overdue = now_ms - death.since_ms >= self.threshold_values["failed_s"] * 1_000
         # The page about an outage has to name its cause. Otherwise this finding would ring a second time.
-        if has_failed and (is_overdue or self._shares_outage(node)):
+        shards = self.cluster.shards
+        if has_failed and (is_overdue or shards.has_further_failure(shards.find_troubled([node]), node)):
             last_start_ms = member.stream_ms - member.process_ms if member.stream == CLOSED else death.last_start_ms
             return _HANGS if last_start_ms >= _LONG_START_MS else _FAILS
         return None
-
-    def _shares_outage(self, node: int) -> bool:
-        """Return whether a shard of a node is in trouble while a further replica is away."""
-        shards = self.cluster.shards
-        replicas = {replica for shard in shards.find_troubled([node]) for replica in shards.evidence[shard].nodes}
-        return any(map(self.cluster.members.is_away, replicas - {node}))
 
     def _is_left_behind(self, node: int, death: Death) -> bool:
         """Return whether the starts of a node keep failing while its shards write without it. That needs no Swim."""

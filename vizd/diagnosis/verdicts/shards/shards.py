@@ -152,6 +152,17 @@ class Shards:
         statuses = self._statuses.shards
         return {number for number in self.affected_by(nodes) if statuses[number].is_stopped or statuses[number].at_risk}
 
+    def has_further_failure(self, numbers: Iterable[int], node: int) -> bool:
+        """Return whether one of some shards has a failed replica on another node than this one."""
+        shards = [self.evidence[number] for number in numbers]
+        others = {replica for shard in shards for replica in shard.nodes} - {node}
+        return any(shard.stalled - {node} for shard in shards) or any(map(self._has_failed, others))
+
+    def _has_failed(self, node: int) -> bool:
+        members = self._members
+        is_missing = members.deaths.is_held_dead(node) or not (members.is_up(node) or members.is_interrupted(node))
+        return is_missing or self.disks.has_bad_probe(node) or self.disks.has_stopped(node)
+
     def led_by(self, node: int) -> list[int]:
         """Return the shards that a node leads, in order."""
         return sorted(number for number in self.of_node(node) if self._statuses.shards[number].leader == node)
