@@ -152,11 +152,6 @@ class DiskTests(FaultCase):
         faults = Fault(Kind.FAILING_START, 10, {1: 60}, amount=12), Fault(Kind.FULL_DISK, 40, {3: 60})
         self.assertEqual(len(self.play(*faults, seed=92356, has_swim=False).rings), 2)
 
-    def test_a_stall_that_stops_a_shard_beside_a_frozen_node_rings_once(self) -> None:
-        outcome = self.play(Fault(Kind.FREEZE, 16, {2: 40}), Fault(Kind.STALL, 22.5, {3: 40}), seed=901038)
-        _, stall = self.titles(outcome)
-        self.assertIn("on node 3 has stopped taking writes", stall)
-
     def test_an_outage_also_names_the_full_disks_that_it_does_not_need(self) -> None:
         [ring] = self.play(Fault(Kind.FULL_DISK, 10, {1: 25, 2: 25, 5: 25}), nodes=7).rings
         self.assertIn("disks of nodes 1, 2 and 5 are full", ring.told.text)

@@ -14,7 +14,6 @@ from vizd.diagnosis.verdicts.shards.quorum import Quorum
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderState
 from vizd.diagnosis.verdicts.shards.shard_recovery import RecoveryJudge
-from vizd.diagnosis.verdicts.shards.stalls import stall_found_ms
 from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED, ShardStatus, Statuses, WritesReason
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disks import Disks
@@ -287,11 +286,6 @@ class WritesJudge:
         progress = shard.progress
         now_ms = self._time.now_ms
         if not progress.is_used:
-            return None
-        # An engine that stalls explains the pause better, and its finding would ring a second time.
-        found_ms = stall_found_ms(shard)
-        if now_ms < found_ms and not progress.is_blocked:
-            shard.judge_again(found_ms)
             return None
         signs: dict[str, Callable[[int], int | None]] = {"{node} began to hang": self._disks.hanging_since_ms}
         if shard.reports_commits:

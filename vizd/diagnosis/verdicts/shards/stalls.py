@@ -7,7 +7,7 @@ restart repairs no engine, and without clients, an engine reports no stall.
 from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 
-__all__ = ["KEEPING_UP", "note_keeping_up", "note_stall", "note_working", "stall_found_ms"]
+__all__ = ["KEEPING_UP", "note_keeping_up", "note_stall", "note_working"]
 
 KEEPING_UP = 0.75
 """An engine keeps up with its clients if it ends this share of the writes that begin. Their number varies."""
@@ -41,14 +41,6 @@ def note_working(shard: Shard, leader: int | None, at_ms: int) -> None:
         if leader not in storing or 2 * len(storing) <= len(replicas):
             return
     shard.progress.worked_ms = max(at_ms, shard.progress.worked_ms)
-
-
-def stall_found_ms(shard: Shard) -> int:
-    """Return by when a stall gets its finding; 0 unless one without a finding has followed the last write."""
-    stalled_ms = shard.stalled_ms
-    if not stalled_ms or shard.stalled or shard.last_stall_ms <= shard.progress.written_ms:
-        return 0
-    return stalled_ms + _UNFOUND_MS
 
 
 def _stores_without_stall(replica: ReplicaEvidence, at_ms: int) -> bool:
