@@ -18,3 +18,17 @@ class RemovedNodeTests(ScriptedTests):
         cluster.wait(600)
         later = max(cluster.all_incidents(), key=lambda each: each.from_ms)
         self.assertRegex(later.title, r"^Node 2 did not answer")
+
+
+class PartitionTests(ScriptedTests):
+    def test_a_partition_stays_one_if_all_its_nodes_later_send_no_data(self) -> None:
+        cluster = self.cluster
+        cluster.partition([1, 2], [3])
+        cluster.apply(20, 1, 2)
+        cluster.fall_silent(1, 2, 3)
+        cluster.wait(10)
+        cluster.reconnect(1, 2, 3)
+        cluster.report("Alive", [3], [1, 2])
+        cluster.report("Alive", [1, 2], [3])
+        cluster.apply(60, 1, 2, 3)
+        self.assertIn("The cluster was partitioned", cluster.one().title)

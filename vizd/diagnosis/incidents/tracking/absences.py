@@ -219,8 +219,8 @@ class Absences:
     def _add_milestones(self, absence: Absence, status: NodeStatus, kind: str, away_ms: int) -> None:
         """Add the milestones for the end of the stream and for ``kind``, unless the absence has them."""
         milestones = absence.milestone_by_kind
-        if status.stream == SILENT and SILENT not in milestones:
-            # It has only seemed partitioned until now. The nodes that it missed meanwhile may be frozen, too.
+        if status.stream == SILENT and SILENT not in milestones and away_ms <= _missed_ms(absence):
+            # It has sent nothing since the others missed it. The nodes that it missed before may be frozen too.
             members = self._cluster.members
             missed = members.reports.by(absence.node)
             without_data = [node for node in missed if not members.is_talking(node) or members.seems_frozen(node)]
