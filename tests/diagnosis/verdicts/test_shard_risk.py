@@ -135,6 +135,17 @@ class WholeClusterTests(ScriptedTests):
         cluster.wait(11)
         self.assertEqual((cluster.reasons(), cluster.incidents.summary().severity), ({"partly-open": 12}, None))
 
+    def test_a_busy_shard_whose_majority_restarts_is_at_risk_for_a_minute(self) -> None:
+        cluster = ScriptedCluster(leaders=[1])
+        cluster.apply(15, 1, 2, 3)
+        cluster.close(1, 2)
+        cluster.wait(1)
+        cluster.start(1, 2)
+        cluster.wait(55)
+        self.assertEqual((cluster.reasons(), at_risk(cluster)), ({"partly-open": 12}, 12))
+        cluster.wait(10)
+        self.assertEqual(at_risk(cluster), 0)
+
     def test_a_short_gap_in_the_network_of_the_daemon_does_not_become_an_alarm_afterwards(self) -> None:
         cluster = self.cluster
         cluster.write(5, 1, 2, 3)

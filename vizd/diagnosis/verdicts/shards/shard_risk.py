@@ -93,7 +93,9 @@ class RiskJudge:
         progress = shard.progress
         if not (0 < len(ends_ms) < len(quorum.voters) and shard.reports_commits and progress.is_used):
             return False
-        return max(ends_ms) - progress.written_ms <= progress.overdue_after_ms
+        was_busy = max(ends_ms) - progress.written_ms <= progress.overdue_after_ms
+        # The clients may have stopped as well, so this doubt expires.
+        return was_busy and self._is_soon_after_return(shard, quorum, MAX_RECOVERY_MS)
 
     def _has_errors(self, node: int) -> bool:
         """Return whether the probe of a node, or the writes of its clients, have last ended with errors."""
