@@ -131,6 +131,10 @@ class OverlapTests(SynchronousTestCase):
         outcome = play(self.stall_without_clients(until_s=80))
         self.assertRegex(outcome.chat[1].text, "^ENDED.* for at least")
 
+    def test_the_backlog_that_a_stall_ends_without_clients_does_not_end_it(self) -> None:
+        faults = Fault(Kind.STALL, 11, {3: 55}, amount=1), Fault(Kind.FREEZE, 44.5, {3: 53})
+        self.check_bound(Story(20, 5, faults, idle=(Span(12, 42),)))
+
     def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
         stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)
         faults = Fault(Kind.CRASH, 15.5, {2: 38.5}), Fault(Kind.PARTITION, 23, {1: 50.5}), stall
@@ -162,6 +166,39 @@ class UnseenStartTests(ScriptedTests):
         cluster.wait(12)
         cluster.replace_leader(2, 1)
         self.assertGreaterEqual(cluster.one().impact.outage_ms, cluster.now_ms - paused_ms - 100)
+
+
+class OldStallTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.cluster = ScriptedCluster(shards=1, leaders=[1])
+        self.cluster.apply(15, 1, 2, 3)
+        self.stall()
+        self.cluster.wait(0.5)
+
+    def stall(self) -> None:
+        self.cluster.send(self.cluster.event("Lsm.L0Stall", 1, owner=0, node=1, file_count=13, threshold=12))
+
+    def test_one_that_has_left_no_write_waiting_hides_no_later_recovery(self) -> None:
+        cluster = self.cluster
+        cluster.apply(1, 1, 2, 3)
+        cluster.wait(40)
+        cluster.kill(2, 3)
+        cluster.wait(18)
+        cluster.start(2, 3)
+        cluster.open_shards(2, 3)
+        cluster.report("Alive", [2, 3], [1])
+        cluster.send(cluster.election(1, 0, 2))
+        cluster.wait(60)
+        self.assertRegex(cluster.one().rest, r"for (up to )?2\d s")
+
+    def test_one_that_no_write_has_followed_does_not_date_a_much_later_stall(self) -> None:
+        cluster = self.cluster
+        cluster.wait(300)
+        for _ in range(20):
+            self.stall()
+            cluster.wait(1)
+        cluster.apply(10, 1, 2, 3)
+        self.assertRegex(cluster.all_incidents()[-1].rest, r"for (up to )?2\d s")
 
 
 class CountTests(SynchronousTestCase):

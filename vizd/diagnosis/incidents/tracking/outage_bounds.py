@@ -68,10 +68,15 @@ def earliest_start_ms(
             stopped_ms = max(shard.stalled_ms, shard.progress.worked_ms)
             starts_ms.append(_worked_until_ms(shard, _Failure(stopped_ms, earliest_ms=shard.stalled_ms)))
     # Writes can also hang in an engine that reports no stall. Then the few that end have seemed to show work.
-    stalled = {number for number in shards_of(record.problems) & evidence.keys() if evidence[number].stalled_ms}
-    hanging = (each for each in record.problems if each.rule_class.stops_engine and each.shard not in stalled)
+    hanging = (each for each in record.problems if each.rule_class.stops_engine and not _follows_stall(each, evidence))
     hanging_ms = [each.current_from_ms for each in hanging if overlap(each.span, (from_ms, None))]
     return min(starts_ms + [at_ms for at_ms in hanging_ms if from_ms - at_ms <= _CAUSE_MS])
+
+
+def _follows_stall(problem: Problem, shards: Mapping[int, Shard]) -> bool:
+    """Return whether the problem of an engine has begun within a stall of its shard that still counts."""
+    shard = None if problem.shard is None else shards.get(problem.shard)
+    return shard is not None and 0 < shard.stalled_ms <= problem.current_from_ms + COUNTED_MS
 
 
 def _failed_replicas(shard: Shard, failures: Mapping[int, list[_Failure]], at_ms: int) -> dict[int, _Failure]:

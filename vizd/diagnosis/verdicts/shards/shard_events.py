@@ -17,7 +17,7 @@ from vizd.diagnosis.verdicts.shards.new_writes import may_be_refuted
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
-from vizd.diagnosis.verdicts.shards.stalls import KEEPING_UP, note_keeping_up, note_stall, note_working
+from vizd.diagnosis.verdicts.shards.stalls import note_count, note_stall, note_working
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.replica_fsyncs import FSYNC, ReplicaFsyncs
@@ -135,8 +135,8 @@ class ShardEvents:
         if at_ms - replica.applied_ms > shard.progress.steady_pause_ms:
             replica.steady_since_ms = at_ms
         replica.applied_ms = at_ms
-        if replica.stalled_ms and event.data["writes_ended"] >= KEEPING_UP * event.data["writes_begun"]:
-            note_keeping_up(shard, node, at_ms)
+        if replica.stalled_ms:
+            note_count(shard, node, at_ms, begun=event.data["writes_begun"], ended=event.data["writes_ended"])
         self._members.note_write(node, shard.leadership.current_winner(self._members), at_ms)
         status = self._statuses.shards.get(number)
         if status is not None and may_be_refuted(status):

@@ -7,7 +7,7 @@ restart repairs no engine, and without clients, an engine reports no stall.
 from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 
-__all__ = ["KEEPING_UP", "note_keeping_up", "note_stall", "note_working"]
+__all__ = ["KEEPING_UP", "note_count", "note_fsync", "note_stall", "note_working"]
 
 KEEPING_UP = 0.75
 """An engine keeps up with its clients if it ends this share of the writes that begin. Their number varies."""
@@ -16,17 +16,34 @@ _TOGETHER_MS = 2_000
 _COUNTED_MS = 1_000
 """An engine counts its writes for this time."""
 _UNFOUND_MS = 6_000
-"""A stall that stops writes has a finding after this time. Until then, few may begin only because the clients wait."""
+"""A stall that stops writes has a finding after this time."""
+_SAME_STALL_MS = 60_000
+"""A stall that is reported again after this time is a new one. By default, the incident of the last one has ended."""
 
 
 def note_stall(replica: ReplicaEvidence, at_ms: int) -> None:
     """Record that an engine has reported a stall."""
-    replica.stalled_ms = replica.stalled_ms or at_ms
+    if not replica.stalled_ms or at_ms - replica.last_stall_ms > _SAME_STALL_MS:
+        replica.stalled_ms = at_ms
     replica.last_stall_ms = at_ms
 
 
-def note_keeping_up(shard: Shard, node: int, at_ms: int) -> None:
-    """Record that most writes of a replica end. That ends a stall which is no longer reported, or gets no finding."""
+def note_count(shard: Shard, node: int, at_ms: int, *, begun: int, ended: int) -> None:
+    """End the stall of a replica if a count of its writes shows that the stall is over, or only delays them."""
+    replica = shard.group.replicas[node]
+    if ended < KEEPING_UP * begun:
+        return
+    is_over = at_ms - replica.last_stall_ms >= _COUNTED_MS
+    stalled_for_ms = at_ms - replica.stalled_ms
+    has_left_none_waiting = 0 < stalled_for_ms <= _COUNTED_MS and ended >= begun
+    # Clients that wait for their writes begin few new ones. So an engine can seem to keep up until it has a finding.
+    is_only_delay = begun > 0 and node not in shard.stalled and (has_left_none_waiting or stalled_for_ms > _UNFOUND_MS)
+    if is_over or is_only_delay:
+        replica.stalled_ms = 0
+
+
+def note_fsync(shard: Shard, node: int, at_ms: int) -> None:
+    """Do the same for a replica that counts no writes. Its fsync shows a write, and not whether others wait."""
     replica = shard.group.replicas[node]
     is_only_delay = node not in shard.stalled and at_ms - replica.stalled_ms > _UNFOUND_MS
     if is_only_delay or at_ms - replica.last_stall_ms >= _COUNTED_MS:
