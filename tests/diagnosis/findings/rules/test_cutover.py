@@ -65,6 +65,16 @@ class CutoverWithoutSnapshotTests(RuleTests):
         self.wait(5_000)
         self.assertNothing()
 
+    def test_the_late_steps_of_a_node_that_was_frozen_do_not_undo_the_snapshot(self) -> None:
+        self.wait(2_000)
+        old_plan = window_event("Shard.Plan", 2, shard=7, ts=self.folded.now_ms)
+        self.wait(7_000)
+        self.happen([window_event("Shard.SnapshotDone", 1, shard=7, ts=self.folded.now_ms)], mark(1, events=1))
+        self.happen([old_plan], mark(2, events=1))
+        self.happen([window_event("Shard.Cutover", 1, shard=7, ts=self.folded.now_ms)], mark(1, events=1))
+        self.wait(3_000)
+        self.assertNothing()
+
     def test_a_restated_cutover_is_ignored(self) -> None:
         self.move("Plan")
         self.happen([window_event("Shard.Cutover", shard=7)], restated(1, 1))

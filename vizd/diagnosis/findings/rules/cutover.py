@@ -19,6 +19,8 @@ __all__ = ["CutoverWithoutSnapshot"]
 
 _LAPSES_AFTER_MS = 600_000
 """No event shows that the data was repaired. So the finding closes after this time, in which an operator can see it."""
+_LATE_MS = 5_000
+"""An event that arrives this late has waited in the buffer of its node."""
 _MAX_REPORTERS = 16
 """The most reporters that are kept for a move, to limit its memory. Only the leaders of a shard report its move."""
 _PROBLEM = "{shard} moved before [its snapshot was|their snapshots were] done"
@@ -77,8 +79,8 @@ class CutoverWithoutSnapshot(Rule):
 
     def process_event(self, event: Event) -> None:
         move = self._moves.get(event.shard)
-        # After a pause of the daemon, the nodes send what they have buffered one after the other.
-        if move is not None and event.ts < min(move.step_ts, self.cluster.time.listening_ms):
+        # A node that could not send for a time delivers its steps after the later ones of other nodes.
+        if move is not None and event.ts < move.step_ts and self._was_buffered(event):
             return
         if event.kind == "Cutover":
             self._check_cutover(event)
@@ -86,6 +88,12 @@ class CutoverWithoutSnapshot(Rule):
             # Any other step ends a finding about the shard: its snapshot is done after all, or it moves again.
             self.cases.end_condition({"shard": event.shard})
             self._record_step(event)
+
+    def _was_buffered(self, event: Event) -> bool:
+        """Return whether an event is from a pause of the daemon, or of its node. A clock that is behind is neither."""
+        time = self.cluster.time
+        age_ms = time.now_ms - event_time_ms(event, self.cluster.members, time.now_ms)
+        return event.ts < time.listening_ms or age_ms > _LATE_MS
 
     def _record_step(self, event: Event) -> None:
         """Record a step before the cutover. A plan starts a new move."""
