@@ -70,9 +70,9 @@ def _was_reported(outcome: Outcome, stop: Span, before_s: float) -> bool:
 
 
 def _was_listed(outcome: Outcome, stop: Span, before_s: float) -> bool:
-    """Return whether an incident has paged for this stop, and a message about another one has then listed its end."""
+    """Return whether an incident has paged for this stop, and a message about another one has listed its end."""
     paged_ids = {told.incidents[0]["id"] for told in outcome.chat if stop.has(told.at_s) and names(told, OUTAGE)}
-    listed = (each for told in outcome.chat if stop.to_s <= told.at_s < before_s for each in told.incidents[1:])
+    listed = (each for told in outcome.chat if stop.to_s <= told.at_s <= before_s for each in told.incidents[1:])
     return any(each["state"] == "ended" and each["id"] in paged_ids for each in listed)
 
 
