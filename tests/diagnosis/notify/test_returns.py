@@ -110,6 +110,12 @@ class PauseTests(FaultCase):
         outcome = self.play(*faults, Fault(Kind.CRASH, 64.5, {1: 100}), nodes=6, seed=70349, downtimes=(Span(49, 56),))
         self.assertIn("Node 1 died", self.titles(outcome)[-1])
 
+    def test_an_outage_rings_once_if_its_page_goes_out_just_after_a_pause(self) -> None:
+        crashes = Fault(Kind.CRASH, 15, {2: 35, 3: 35})
+        for fault, pause in (DaemonFault.FREEZE, Span(13, 19.5)), (DaemonFault.RESTART, Span(16.5, 21.5)):
+            [ring] = self.play(crashes, downtimes=(pause,), daemon_fault=fault).rings
+            self.assertIn("take no writes", ring.told.text)
+
 
 class FreezeTests(FaultCase):
     def test_a_node_that_was_frozen_is_not_partitioned_afterwards(self) -> None:
@@ -151,6 +157,11 @@ class DiskTests(FaultCase):
     def test_a_full_disk_that_stops_shards_beside_a_failing_start_rings_once(self) -> None:
         faults = Fault(Kind.FAILING_START, 10, {1: 60}, amount=12), Fault(Kind.FULL_DISK, 40, {3: 60})
         self.assertEqual(len(self.play(*faults, seed=92356, has_swim=False).rings), 2)
+
+    def test_a_disk_that_a_page_has_named_does_not_ring_again_after_the_outage(self) -> None:
+        faults = Fault(Kind.STALL, 15, {1: 40}), Fault(Kind.HANGING_DISK, 22.5, {3: 54.5})
+        pause = {"downtimes": (Span(23.5, 31),), "daemon_fault": DaemonFault.KILL}
+        self.assertEqual(len(self.play(*faults, nodes=4, seed=901733, has_swim=False, **pause).rings), 2)
 
     def test_an_outage_also_names_the_full_disks_that_it_does_not_need(self) -> None:
         [ring] = self.play(Fault(Kind.FULL_DISK, 10, {1: 25, 2: 25, 5: 25}), nodes=7).rings

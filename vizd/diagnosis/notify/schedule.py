@@ -378,6 +378,9 @@ class Schedule:
             has_waited = self.now_s - held_s >= MAX_HOLD_MS / 1_000 or notice.id in self._inherited_ids
             if has_waited or not may_double or notice.holds_loss:
                 notice.held_s = None
+                # After a pause of the daemon, the wait can be over before the findings about the shards have opened.
+                if has_waited and notice.id in self._versions:
+                    notice.known.outage.accept_uncounted(self._versions[notice.id])
                 self._note_change()
 
     def _is_outage_counted(self, notice: Notice) -> bool:

@@ -157,6 +157,14 @@ class KnownOutage(msgspec.Struct):
             self.has_paused = False
             self.is_only_risk = not incident.impact.stopped_now
 
+    def accept_uncounted(self, incident: Incident) -> None:
+        """Take the shards as known that the text of a page says take no writes, before they have findings."""
+        headline = incident.headline
+        if self.size or not headline.about_writes or incident.severity != CRITICAL:
+            return
+        self.shards |= {shard: None for stop in headline.stops for shard in stop.shards}
+        self._raise_size(len(self.shards), incident)
+
     def _raise_size(self, size: int, incident: Incident) -> None:
         if size > self.size:
             self.is_only_risk |= not (self.size or incident.impact.stopped_now)

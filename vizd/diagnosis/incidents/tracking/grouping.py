@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from vizd.diagnosis.findings.case import OVER, CaseChange
 from vizd.diagnosis.findings.rule import Rule
+from vizd.diagnosis.incidents.response.faults import fault_of
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.absences import Absences
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem
@@ -159,7 +160,7 @@ class Groups:
             return []
         peers = self._peers_in_outage(problem.node)
         record = self._record_about_absence_of(peers) or self._record_about_storage_of(peers)
-        record = record or self._record_about_start_of(peers - {problem.node})
+        record = record or self._record_that_has_named(problem)
         return [record] if record else []
 
     def _note_lasting(self, record: Record, problems: Iterable[Problem]) -> None:
@@ -320,10 +321,11 @@ class Groups:
                 return record
         return None
 
-    def _record_about_start_of(self, nodes: Collection[int]) -> Record | None:
-        """Return a critical incident in which one of these nodes keeps restarting, or hangs in its start."""
+    def _record_that_has_named(self, problem: Problem) -> Record | None:
+        """Return an incident whose page has named the fault of a problem, before that had a finding."""
+        fault = fault_of(problem)
         for record in self.records.values():
-            is_about = any(problem.traits.explains_absence and problem.node in nodes for problem in record.lasting)
-            if is_about and record.severity == CRITICAL:
+            is_present = fault not in dict(record.response.known.ends_ms)
+            if record.response.known.has(fault) and is_present:
                 return record
         return None
