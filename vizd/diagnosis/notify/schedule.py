@@ -380,7 +380,7 @@ class Schedule:
                 notice.held_s = None
                 # After a pause of the daemon, the wait can be over before the findings about the shards have opened.
                 if has_waited and notice.id in self._versions:
-                    notice.known.outage.accept_uncounted(self._versions[notice.id])
+                    notice.known.outage.accept_uncounted(self._versions[notice.id], threatened=uncounted)
                 self._note_change()
 
     def _is_outage_counted(self, notice: Notice) -> bool:

@@ -157,13 +157,16 @@ class KnownOutage(msgspec.Struct):
             self.has_paused = False
             self.is_only_risk = not incident.impact.stopped_now
 
-    def accept_uncounted(self, incident: Incident) -> None:
-        """Take the shards as known that the text of a page says take no writes, before they have findings."""
+    def accept_uncounted(self, incident: Incident, threatened: int) -> None:
+        """Take the shards as known that the text of a page says take no writes, before they have findings.
+
+        :param threatened: how many shards may turn out to take none. If that is twice as many, they have to page.
+        """
         headline = incident.headline
-        if self.size or not headline.about_writes or incident.severity != CRITICAL:
-            return
-        self.shards |= {shard: None for stop in headline.stops for shard in stop.shards}
-        self._raise_size(len(self.shards), incident)
+        named = [shard for stop in headline.stops for shard in stop.shards] if headline.about_writes else []
+        if not self.size and incident.severity == CRITICAL and threatened < 2 * len(named):
+            self.shards |= dict.fromkeys(named)
+            self._raise_size(len(named), incident)
 
     def _raise_size(self, size: int, incident: Incident) -> None:
         if size > self.size:
