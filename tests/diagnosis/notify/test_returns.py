@@ -126,7 +126,7 @@ class FreezeTests(FaultCase):
 
     def test_nor_is_it_if_it_continues_while_the_daemon_is_frozen(self) -> None:
         faults = Fault(Kind.FREEZE, 15.5, {2: 33}), Fault(Kind.STALL, 18.5, {1: 50.5}), Fault(Kind.CRASH, 26, {3: 54.5})
-        outcome = self.play(*faults, downtimes=(Span(24, 46),), daemon_fault=DaemonFault.FREEZE, seed=901367)
+        outcome = play(Story(901367, 3, faults, downtimes=(Span(24, 46),), daemon_fault=DaemonFault.FREEZE))
         self.assertIn("ENDED: Node 2 did not answer", " ".join(told.title for told in outcome.chat))
 
     def test_nor_if_it_has_missed_another_frozen_node_while_the_daemon_was_frozen(self) -> None:
