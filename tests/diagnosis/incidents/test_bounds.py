@@ -135,6 +135,15 @@ class OverlapTests(SynchronousTestCase):
         faults = Fault(Kind.STALL, 11, {3: 55}, amount=1), Fault(Kind.FREEZE, 44.5, {3: 53})
         self.check_bound(Story(20, 5, faults, idle=(Span(12, 42),)))
 
+    def test_a_stall_from_before_a_pause_of_the_daemon_counts_if_it_ends_just_before_its_shard_is_found(self) -> None:
+        faults = (
+            Fault(Kind.STALL, 15, {3: 40}),
+            Fault(Kind.HANGING_DISK, 22.5, {2: 40}),
+            Fault(Kind.CRASH, 24, {2: 37.5}),
+        )
+        pauses = {"downtimes": (Span(16.5, 25.5),), "idle": (Span(27.5, 61),)}
+        self.check_bound(Story(902023, 3, faults, has_swim=False, daemon_fault=DaemonFault.FREEZE, **pauses))
+
     def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
         stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)
         faults = Fault(Kind.CRASH, 15.5, {2: 38.5}), Fault(Kind.PARTITION, 23, {1: 50.5}), stall

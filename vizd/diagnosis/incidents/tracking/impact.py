@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
-from vizd.diagnosis.incidents.tracking.downtime import Downtime
+from vizd.diagnosis.incidents.tracking.downtime import COUNTED_MS, Downtime
 from vizd.diagnosis.incidents.tracking.outage_bounds import earliest_start_ms, has_ended_too_early, has_recovered
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
@@ -94,7 +94,9 @@ def _add_earlier_spells(record: Record, problem: Problem) -> None:
         return
     record.outages = join_spans([*record.outages, *problem.earlier])
     spells = Stopwatch.of_spans(problem.earlier)
-    record.time_in_outage = record.time_in_outage.including(spells)
+    # A spell is dated by the last count of writes, which can have ended at any time in its second.
+    longest_spells = Stopwatch.of_spans([(from_ms - COUNTED_MS, to_ms) for from_ms, to_ms in problem.earlier])
+    record.time_in_outage = record.time_in_outage.including(longest_spells)
     if problem.traits.writes_reason is None:
         record.time_at_risk = record.time_at_risk.including(spells)
     else:
