@@ -14,10 +14,12 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from tests.support.stories.draw import draw_story
+from tests.support.stories.draw_dense import draw_dense_story
 from tests.support.stories.duties import find_duties
 from tests.support.stories.judge import Breach, Promise, judge
 from tests.support.stories.needless_pages import Doubt, explain_rings
 from tests.support.stories.play import play
+from tests.support.stories.story import Story
 from tests.support.stories.timeline import timeline
 
 
@@ -35,8 +37,7 @@ class _Result(NamedTuple):
     fails_if_mute: bool
 
 
-def _check(seed: int) -> _Result:
-    story = draw_story(seed)
+def _check(story: Story) -> _Result:
     outcome = play(story)
     duties = find_duties(story, outcome)
     mute_breaches = judge(story, replace(outcome, rings=[]))
@@ -73,6 +74,7 @@ def _parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
     parser.add_argument("first_seed", type=int)
     parser.add_argument("count", type=int, nargs="?", default=1, help="the number of stories (default: 1)")
     parser.add_argument("--all", action="store_true", help="also print the stories that keep all promises")
+    parser.add_argument("--dense", action="store_true", help="draw short stories whose faults begin within seconds")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="processes (default: one for each core)")
     options = parser.parse_args(arguments)
     if options.count < 1 or options.jobs < 1:
@@ -83,9 +85,10 @@ def _parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
 def main(arguments: list[str] | None = None) -> int:
     options = _parse_arguments(arguments)
     seeds = range(options.first_seed, options.first_seed + options.count)
+    stories = map(draw_dense_story if options.dense else draw_story, seeds)
     results = []
     with ProcessPoolExecutor(options.jobs) as pool:
-        for result in pool.map(_check, seeds):
+        for result in pool.map(_check, stories):
             results.append(result)
             if result.breaches or options.all:
                 breaches = (f"{breach.promise.upper()}: {breach.why}" for breach in result.breaches)

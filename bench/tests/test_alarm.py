@@ -18,3 +18,8 @@ class AlarmTests(SynchronousTestCase):
         self.assertRegex(printed, r"Stories: 1\. Duties: [1-9]")
         self.assertIn("Stories with a duty: 1. Stories that a mute pager fails: 1.", printed)
         self.assertRegex(printed, r"excused:\n  shards at risk stop late +0\n")
+
+    def test_a_dense_story_has_several_faults_within_seconds(self) -> None:
+        with redirect_stdout(StringIO()) as output:
+            alarm.main(["901038", "--dense", "--all", "--jobs", "1"])
+        self.assertRegex(output.getvalue(), r"(?s)16\.0  FREEZE of 2.* 22\.5  STALL of 3.* 28\.5  FREEZE of 1")
