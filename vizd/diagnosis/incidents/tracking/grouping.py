@@ -7,8 +7,7 @@ For a new problem, ``suspects`` finds the nodes that can explain it, and ``relat
 The problem joins the oldest of these, and the others are merged into that one. If there is none, it opens an incident.
 """
 
-from collections import deque
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -60,7 +59,7 @@ class Groups:
         self._closes_after_ms = closes_after_ms
         self._lasting: dict[_CaseId, tuple[Record, Problem]] = {}
         """The problems that last, each with its incident."""
-        self._merges: deque[Merge] = deque()
+        self._merges: list[Merge] = []
 
     def restore(self, records: Iterable[Record]) -> None:
         """Restore the incidents of a keyframe, after the absences."""
@@ -192,15 +191,20 @@ class Groups:
             whole.include(part)
             del self.records[part.id]
             self._note_lasting(whole, part.problems)
-            # A part that has opened in this window gets no version, so nobody could follow its own parts through it.
-            earlier = (each._replace(whole_id=whole.id) if each.whole_id == part.id else each for each in self._merges)
-            self._merges = deque([*earlier, Merge(part_id=part.id, whole_id=whole.id)])
+            self._merges.append(Merge(part_id=part.id, whole_id=whole.id))
         return whole
 
-    def take_merges(self) -> Iterator[Merge]:
-        """Yield the merges that were not taken yet, in order."""
-        while self._merges:
-            yield self._merges.popleft()
+    def take_merges(self) -> list[Merge]:
+        """Return the merges that were not taken yet, in order, each with the incident that remains after all of them.
+
+        An incident that opens and merges in one window is never reported, so no other one may point to it.
+        """
+        final_ids: dict[str, str] = {}
+        for part_id, whole_id in reversed(self._merges):
+            final_ids[part_id] = final_ids.get(whole_id, whole_id)
+        merges = [Merge(part_id, final_ids[part_id]) for part_id, _ in self._merges]
+        self._merges.clear()
+        return merges
 
     def is_over(self, record: Record, now_ms: int) -> bool:
         """Return whether an incident has been quiet for long enough to end."""
