@@ -124,10 +124,13 @@ class CutoverWithoutSnapshot(Rule):
         )
 
     def _may_lack_steps(self, move: _Move, shard: int | None) -> bool:
-        """Return whether a node may have ended with steps in its buffer, which it kept during a daemon's pause."""
+        """Return whether a node may have steps in its buffer, or have ended with them, after a daemon's pause."""
+        members = self.cluster.members
+        # Any replica may have become the leader during the pause.
+        nodes = move.reporters | {node for node in members.evidence if shard in self.cluster.shards.of_node(node)}
+        if any(map(members.is_interrupted, nodes)):
+            return True
         if move.since_ms >= self.cluster.time.listening_ms:
             return False
-        # Any replica may have become the leader during the pause.
-        nodes = {node for node in self.cluster.members.evidence if shard in self.cluster.shards.of_node(node)}
-        members = map(self.cluster.members.get, nodes | move.reporters)
-        return any(each is None or (each.away_ms or each.process_ms) > move.since_ms for each in members)
+        senders = map(members.get, nodes)
+        return any(each is None or (each.away_ms or each.process_ms) > move.since_ms for each in senders)
