@@ -120,6 +120,8 @@ class HangingDisksTests(SynchronousTestCase):
         impact = cluster.one().impact
         self.assertEqual((impact.unknown_shards, impact.stops), (12, 9))
         self.assertApproximates(impact.unknown_ms, 9 * 8_000, 2_000)
+        # Each stop can have begun in the second before the probe that shows it.
+        self.assertGreaterEqual(impact.outage_ms, impact.unknown_ms + 9 * 1_000)
         self.assertRegex(cluster.one().rest, r"for up to 1 min \d+ s in all. This happened at least 9 times.$")
 
     def test_a_stop_of_20_s_is_news_while_it_lasts(self) -> None:

@@ -62,6 +62,11 @@ class BoundTests(SynchronousTestCase):
         story = Story(1, 3, (crash,), downtimes=(Span(10, 35),), has_swim=False, daemon_fault=DaemonFault.FREEZE)
         self.assertIn("sent no data for at least", self.last_text(story))
 
+    def test_so_has_one_of_a_node_whose_last_messages_a_frozen_daemon_reads_late(self) -> None:
+        freeze = Fault(Kind.FREEZE, 21.5, {3: 51})
+        story = Story(1, 3, (freeze,), downtimes=(Span(20, 32),), has_swim=False, daemon_fault=DaemonFault.FREEZE)
+        self.assertIn("sent no data for at least", self.last_text(story))
+
     def test_the_bound_of_a_freeze_that_has_looked_like_a_partition_starts_before_that_report(self) -> None:
         freeze = Fault(Kind.FREEZE, 15, {1: 60})
         story = Story(81173, 3, (freeze,), downtimes=(Span(20, 45),), idle=(Span(12.5, 100),), swim_gives_up=True)
@@ -143,6 +148,21 @@ class OverlapTests(SynchronousTestCase):
         )
         pauses = {"downtimes": (Span(16.5, 25.5),), "idle": (Span(27.5, 61),)}
         self.check_bound(Story(902023, 3, faults, has_swim=False, daemon_fault=DaemonFault.FREEZE, **pauses))
+
+    def test_the_few_writes_of_a_stall_show_no_work_if_they_arrive_before_its_reports(self) -> None:
+        stalls = Fault(Kind.STALL, 14.5, {3: 31}, amount=1), Fault(Kind.STALL, 19.5, {2: 41.5})
+        faults = *stalls, Fault(Kind.CRASH, 21, {2: 45}), Fault(Kind.FREEZE, 27.5, {1: 45.5})
+        self.check_bound(Story(903736, 4, faults, downtimes=(Span(14, 31.5),), daemon_fault=DaemonFault.FREEZE))
+
+    def test_nor_do_they_end_an_outage_in_a_pause_of_the_daemon_before_the_stall_has_a_finding(self) -> None:
+        stall = Fault(Kind.STALL, 22.5, {1: 57}, amount=1)
+        faults = Fault(Kind.LEAVE, 15, {2: 47}), Fault(Kind.CRASH, 16.5, {3: 30.5}), stall
+        story = Story(2001344, 3, faults, downtimes=(Span(25, 42.5),), daemon_fault=DaemonFault.FREEZE)
+        self.assertEqual(list(find_wrong_durations(story, play(story))), [])
+
+    def test_a_write_that_a_briefly_frozen_daemon_reads_late_counts_by_its_own_time(self) -> None:
+        faults = Fault(Kind.FREEZE, 16, {2: 48.5}), Fault(Kind.LEAVE, 16, {1: 37})
+        self.check_bound(Story(2000073, 4, faults, downtimes=(Span(14.5, 18),), daemon_fault=DaemonFault.FREEZE))
 
     def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
         stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)

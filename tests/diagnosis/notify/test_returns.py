@@ -87,8 +87,18 @@ class StartTests(FaultCase):
         self.assertIn("its start fails", outage.told.text)
         self.assertIn("no writes", outage.told.text)
 
+    def test_a_failed_start_is_named_at_once_if_a_disk_has_failed_beside_it(self) -> None:
+        faults = Fault(Kind.HANGING_DISK, 5, {3: 45}), Fault(Kind.FAILING_START, 20, {1: 45}, amount=4)
+        [named_s] = [ring.at_s for ring in play(Story(1, 3, faults)).rings if "its start fails" in ring.told.title]
+        self.assertLess(named_s, 30)
+
 
 class PauseTests(FaultCase):
+    def test_a_move_is_not_checked_while_a_replica_has_not_delivered_its_buffer(self) -> None:
+        faults = Fault(Kind.LEAVE, 15.5, {1: 30}), Fault(Kind.LEAVE, 17.5, {2: 30})
+        outcome = self.play(*faults, downtimes=(Span(11.5, 15),), seed=2001307)
+        self.assertNotIn("may be lost", " ".join(told.text for told in outcome.chat))
+
     def test_a_takeover_while_the_daemon_is_frozen_is_quiet(self) -> None:
         takeover = Fault(Kind.TAKEOVER, 10, {3: 10 + TAKEOVER_S})
         outcome = self.play(takeover, downtimes=(Span(10.5, 39),), daemon_fault=DaemonFault.FREEZE)
@@ -134,6 +144,17 @@ class FreezeTests(FaultCase):
         story = Story(901196, 3, faults, downtimes=(Span(12, 22),), daemon_fault=DaemonFault.FREEZE)
         outcome = play(replace(story, faults=(Fault(Kind.FULL_DISK, 16, {2: 40}), *faults), idle=(Span(17, 36),)))
         self.assertRegex(outcome.chat[-1].title, "^ENDED: Nodes 1 and 2 did not answer")
+
+    def test_nor_if_a_pause_of_the_daemon_hides_that_it_has_sent_no_data(self) -> None:
+        faults = Fault(Kind.FULL_DISK, 15, {4: 50}), Fault(Kind.FREEZE, 16.5, {4: 32.5, 3: 28.5})
+        pauses = {"downtimes": (Span(20.5, 37.5),), "idle": (Span(24.5, 56),)}
+        outcome = play(Story(2000077, 4, faults, daemon_fault=DaemonFault.KILL, **pauses))
+        self.assertRegex(outcome.chat[-1].title, "^ENDED: Nodes 3 and 4 did not answer")
+
+    def test_nor_if_it_has_missed_a_frozen_node_that_has_not_reconnected(self) -> None:
+        faults = Fault(Kind.FREEZE, 16, {1: 47}), Fault(Kind.FREEZE, 18.5, {3: 31.5})
+        outcome = play(Story(2000130, 3, faults, downtimes=(Span(10, 23),)))
+        self.assertRegex(outcome.chat[-1].title, "^ENDED: Nodes 1 and 3 did not answer")
 
 
 class MergeTests(FaultCase):

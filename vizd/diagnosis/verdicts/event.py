@@ -15,10 +15,12 @@ from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import START, Position, Window
 from vizd.events.facet import Facet
 
-__all__ = ["NEVER_MS", "READING_MS", "Event", "LogTime", "group_by_mark", "read_event"]
+__all__ = ["COUNTED_MS", "NEVER_MS", "READING_MS", "Event", "LogTime", "group_by_mark", "read_event"]
 
 NEVER_MS = 2**63
 """Later than every time of the log."""
+COUNTED_MS = 1_000
+"""An engine reports its counters at this interval, so a report can have writes that are this much older."""
 READING_MS = 2_000
 """A daemon that was frozen reads what has waited in its connections within this time."""
 _PAUSE_MS = 5_000

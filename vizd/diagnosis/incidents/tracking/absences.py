@@ -21,11 +21,12 @@ from vizd.diagnosis.incidents.tracking.absence import (
     Absence,
     Milestone,
 )
-from vizd.diagnosis.incidents.tracking.downtime import Downtime
+from vizd.diagnosis.incidents.tracking.downtime import SUSPECTED_MS, Downtime
 from vizd.diagnosis.incidents.tracking.handovers import Handover, Handovers
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.diagnosis.verdicts.status import (
@@ -48,8 +49,6 @@ __all__ = ["Absences", "current_links", "take_back_restarts"]
 
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
-_MUTUAL_MS = 10_000
-"""The two sides of a partition miss each other within this time."""
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
 _MAX_LINKS = 200
@@ -293,27 +292,38 @@ class Absences:
         if members.seems_frozen(report.node) or members.deaths.is_held_dead(report.node):
             return True
         absence = self.newest.get(report.node)
-        if absence is None or not (absence.has_been(SILENT) or absence.has_been(DEAD)):
+        if absence is None or not any(map(absence.has_been, (SILENT, UNREACHABLE, DEAD))):
             return False
         return absence.since_ms <= report.since_ms <= absence.end_ms(NEVER_MS)
 
     def _add_link(self, report: Report) -> None:
         """Add a report to the absences of its two nodes, unless these had ended when it was made."""
-        is_late = self._cluster.time.now_ms - report.since_ms > _LATE_MS
         for node in (report.node, report.reporter):
             absence = self.newest.get(node)
             if absence is None or len(absence.links) >= _MAX_LINKS:
                 continue
             if absence.end and absence.end.at_ms <= report.since_ms:
                 continue
-            # A process that was frozen misses the others when it continues. That shows no partition. A late report
-            # does, if the node made it while it was silent, and at about the time when the others missed it.
-            is_from_silence = is_late and absence.since_ms <= report.since_ms <= _missed_ms(absence) + _MUTUAL_MS
-            may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_from_silence
-            # Neither does it show one that it misses a node which has sent no data either.
-            misses_absent_node = node != report.node and absence.kind != PARTITIONED and self._was_node_away(report)
-            if not (may_have_been_frozen or misses_absent_node):
+            if node == report.node or self._shows_running(absence, report):
                 absence.links.add((report.reporter, report.node))
+
+    def _shows_running(self, absence: Absence, report: Report) -> bool:
+        """Return whether a report by the node of an absence shows a partition.
+
+        A process that was frozen misses the others only when it continues. The two sides of a partition miss each other
+        at about the same time.
+        """
+        time = self._cluster.time
+        if not absence.was_only_partitioned and self._was_node_away(report):
+            return False
+        missed_ms = min(_missed_ms(absence), self._downtime.backlog.missed_ms.get(absence.node, NEVER_MS))
+        is_mutual = missed_ms == NEVER_MS or abs(report.since_ms - missed_ms) <= SUSPECTED_MS
+        if absence.has_been(SILENT):
+            is_late = time.now_ms - report.since_ms > _LATE_MS
+            return is_late and is_mutual and report.since_ms >= absence.since_ms
+        # A pause of the daemon hides that the node has sent no data.
+        was_observed = absence.since_ms > time.listening_ms + RECONNECT_MS
+        return was_observed or is_mutual or absence.has_own_reports
 
 
 def _missed_ms(absence: Absence) -> int:

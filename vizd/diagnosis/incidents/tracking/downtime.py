@@ -15,13 +15,13 @@ from vizd.diagnosis.incidents.tracking.absence import BACK, NEW_PROCESS, Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.event import NEVER_MS, READING_MS, Event
+from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS, READING_MS, Event
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.marks import CLOSED, SILENT
 
-__all__ = ["COUNTED_MS", "SUSPECTED_MS", "Backlog", "Downtime"]
+__all__ = ["SUSPECTED_MS", "Backlog", "Downtime"]
 
 _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
@@ -29,8 +29,6 @@ SUSPECTED_MS = 6_000
 """Swim suspects a node within this time of its failure."""
 _UNNOTICED_MS = 5_000
 """The verdict of a shard shows within this time of its last write that it has stopped."""
-COUNTED_MS = 1_000
-"""An engine reports its counters for this time."""
 _KEPT_MS = 600_000
 """The evidence is kept for this time after the start, because a finding can close minutes after its condition."""
 
@@ -45,7 +43,6 @@ class Backlog(msgspec.Struct, array_like=True):
     :ivar missed_ms: by node, when another one first missed it after ``last_alive_ms``.
     :ivar first_election_ms: by shard.
     :ivar first_write_ms: by shard; ``last_write_ms`` too.
-    :ivar stalled_ms: by shard and node, since when most of the writes that begin in that engine do not end.
     """
 
     from_ms: int = 0
@@ -58,7 +55,6 @@ class Backlog(msgspec.Struct, array_like=True):
     first_election_ms: dict[int, int] = {}
     first_write_ms: dict[int, int] = {}
     last_write_ms: dict[int, int] = {}
-    stalled_ms: dict[int, dict[int, int]] = {}
 
     def covers(self, at_ms: int) -> bool:
         """Return whether an instant is in the downtime."""
@@ -135,10 +131,6 @@ class Downtime:
         if member is None or shard is None or shard not in self._cluster.statuses.shards:
             return
         ended = event.data["writes_ended"]
-        if 2 * ended < event.data["writes_begun"]:
-            _keep_earliest(backlog.stalled_ms.setdefault(shard, {}), event.node, at_ms - COUNTED_MS)
-        elif ended:
-            backlog.stalled_ms.get(shard, {}).pop(event.node, None)
         # A new process first applies the old writes of its own log.
         is_new_process = member.process_ms > backlog.from_ms
         if not ended or (is_new_process and at_ms < backlog.first_election_ms.get(shard, NEVER_MS)):
@@ -154,7 +146,9 @@ class Downtime:
 
     def hides_start(self, node: int, since_ms: int) -> bool:
         """Return whether an absence is dated after the downtime only because no event shows its start."""
-        return self.backlog.is_catching_up(since_ms) and self._is_unheard(node)
+        # The last messages that a frozen daemon reads are dated by the start of their window, just before ``to_ms``.
+        is_at_start = self.backlog.is_catching_up(since_ms) or self.backlog.is_catching_up(since_ms + READING_MS)
+        return is_at_start and self._is_unheard(node)
 
     def _lost_ms(self, node: int) -> int | None:
         """Return when a node went away just before the downtime, or in it; ``None`` if nothing shows that."""
@@ -211,32 +205,21 @@ class Downtime:
     def earliest_stop_ms(self, shard: int, noticed_ms: int, record: Record) -> int:
         """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
         backlog = self.backlog
-        written_ms = self._cluster.shards.evidence[shard].leadership.committed_s * 1_000
+        evidence = self._cluster.shards.evidence[shard]
+        worked_ms = evidence.progress.worked_ms - COUNTED_MS
         # The shard may have stopped just before the downtime, too late for a verdict.
-        has_written_just_before = 0 <= backlog.from_ms - written_ms <= _UNNOTICED_MS
-        unobserved_ms = written_ms if has_written_just_before else backlog.from_ms
+        has_worked_just_before = 0 <= backlog.from_ms - worked_ms <= _UNNOTICED_MS + COUNTED_MS
+        unobserved_ms = worked_ms if has_worked_just_before else backlog.from_ms
         if backlog.covers(noticed_ms):
             # Swim dates only the end of a process. Its disk may have failed earlier, which counted writes would show.
-            possible_ms = unobserved_ms if written_ms else max(noticed_ms - SUSPECTED_MS, unobserved_ms)
+            possible_ms = unobserved_ms if evidence.reports_commits else max(noticed_ms - SUSPECTED_MS, unobserved_ms)
         elif backlog.is_catching_up(noticed_ms) and self._may_have_stopped(shard, record):
             possible_ms = unobserved_ms
         else:
             return noticed_ms
-        # A later write says nothing about the time before the outage was noticed.
-        writes_ms = [at_ms for at_ms in (backlog.last_write_ms.get(shard, 0), written_ms) if at_ms <= noticed_ms]
-        stop_ms = max([possible_ms, *writes_ms])
-        # A few writes can still end in a stall.
-        return min(noticed_ms, stop_ms, self._stalled_ms(shard))
-
-    def _stalled_ms(self, shard: int) -> int:
-        """Return since when the leader of a shard stalls, or so many replicas that no majority is left."""
-        status = self._cluster.statuses.shards[shard]
-        stalled_ms = self.backlog.stalled_ms.get(shard, {})
-        away_count = sum(self.missed_ms(node) is not None for node in status.replicas)
-        spare_count = max(0, (len(status.replicas) - 1) // 2 - away_count)
-        starts_ms = sorted(stalled_ms.values())[spare_count:]
-        starts_ms += [at_ms for node, at_ms in stalled_ms.items() if node == status.latest_leader]
-        return min(starts_ms, default=NEVER_MS)
+        # A later write says nothing about the time before the outage was noticed. Fsyncs are dated by their arrival.
+        is_dated_by_write = evidence.reports_commits and worked_ms <= noticed_ms
+        return min(noticed_ms, max(possible_ms, worked_ms) if is_dated_by_write else possible_ms)
 
     # What has ended in the downtime.
 
@@ -258,6 +241,8 @@ class Downtime:
         shard = self._cluster.shards.evidence.get(problem.shard) if problem.shard is not None else None
         # While a disk fails or an engine stalls, a single write shows no recovery.
         if problem.shard is None or shard is None or any(each.stops_replicas for each in record.problems):
+            return None
+        if shard.stalled_ms or shard.last_stall_ms >= problem.from_ms:
             return None
         if problem.shard in self.backlog.first_write_ms:
             return self.backlog.first_write_ms[problem.shard]

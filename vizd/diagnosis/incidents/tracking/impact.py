@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
-from vizd.diagnosis.incidents.tracking.downtime import COUNTED_MS, Downtime
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.outage_bounds import earliest_start_ms, has_ended_too_early, has_recovered
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.event import NEVER_MS
+from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS
 from vizd.diagnosis.verdicts.phrases import duration_text, shard_count, upper_bound_text
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses

@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 from vizd.diagnosis.incidents.spans import overlap
 from vizd.diagnosis.incidents.tracking.absence import Absence
-from vizd.diagnosis.incidents.tracking.downtime import COUNTED_MS, SUSPECTED_MS, Downtime
+from vizd.diagnosis.incidents.tracking.downtime import SUSPECTED_MS, Downtime
 from vizd.diagnosis.incidents.tracking.problem import Problem, shards_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.event import NEVER_MS
+from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS
 from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import LEFT, ShardStatus
@@ -27,6 +27,8 @@ _CAUSE_MS = 30_000
 """An outage is noticed within this time of the failure that has caused it."""
 _UNFOUND_MS = 15_000
 """A failure that ends the writes of a shard has a finding within this time. A longer pause is due to the clients."""
+_NEXT_COUNT_MS = COUNTED_MS + 100
+"""The next count of a busy engine is overdue after this time."""
 _PROBED_MS = 1_000
 """A disk is probed at this interval, so its failure can be this much older than the first probe that shows it."""
 
@@ -64,10 +66,8 @@ def earliest_start_ms(
     from_ms = min(starts_ms)
 
     # One stall can stop a shard, also one that gets no finding of its own.
-    for shard in _stalled_shards(record, cluster):
-        if shard.last_stall_ms >= from_ms - _CAUSE_MS:
-            stopped_ms = max(shard.stalled_ms, shard.progress.worked_ms)
-            starts_ms.append(_worked_until_ms(shard, _Failure(stopped_ms, earliest_ms=shard.stalled_ms)))
+    stalled = (each for each in _stalled_shards(record, cluster) if each.last_stall_ms >= from_ms - _CAUSE_MS)
+    starts_ms += [_worked_until_ms(each, _Failure(each.stopped_by_stall_ms, each.stalled_ms)) for each in stalled]
     # Writes can also hang in an engine that reports no stall. Then the few that end have seemed to show work.
     hanging = (each for each in record.problems if each.rule_class.stops_engine and not _follows_stall(each, evidence))
     hanging_ms = [each.current_from_ms for each in hanging if overlap(each.span, (from_ms, None))]
@@ -84,7 +84,7 @@ def _failed_replicas(shard: Shard, failures: Mapping[int, list[_Failure]], at_ms
     """Return the first failure of each replica that lasted at an instant, by its node."""
     by_node = {}
     for node, replica in shard.group.replicas.items():
-        stalls = [_Failure(replica.stalled_ms, replica.stalled_ms)] if replica.stalled_ms else []
+        stalls = [_Failure(replica.stall_from_ms, replica.stall_from_ms)] if replica.is_stalled else []
         lasting = [each for each in (*failures.get(node, ()), *stalls) if each.from_ms <= at_ms <= each.to_ms]
         if lasting:
             by_node[node] = min(lasting)
@@ -105,7 +105,7 @@ def _worked_until_ms(shard: Shard, cause: _Failure) -> int:
     progress = shard.progress
     counted_from_ms = progress.worked_ms - COUNTED_MS
     # An earlier failure can lack a finding, as when a disk hangs and its node then dies.
-    if progress.is_used and COUNTED_MS < cause.from_ms - progress.worked_ms <= _UNFOUND_MS:
+    if progress.is_used and _NEXT_COUNT_MS < cause.from_ms - progress.worked_ms <= _UNFOUND_MS:
         return counted_from_ms
     # Writes after the cause can be a backlog.
     return min(cause.from_ms, max(cause.earliest_ms, counted_from_ms))
@@ -157,7 +157,7 @@ def has_ended_too_early(record: Record, cluster: Cluster) -> bool:
     ended_ms = record.time_in_outage.paused_ms
     if cluster.time.now_ms - ended_ms > _CAUSE_MS:
         return False
-    since_ms = (max(shard.stalled_ms, shard.progress.worked_ms) for shard in _stalled_shards(record, cluster))
+    since_ms = (shard.stopped_by_stall_ms for shard in _stalled_shards(record, cluster))
     return min(since_ms, default=NEVER_MS) < _last_problem_end_ms(record)
 
 

@@ -6,7 +6,7 @@ a fault that were committed before it. Such a *backlog* looks like new writes, a
 
 from collections.abc import Mapping
 
-from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.event import COUNTED_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
 from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
@@ -19,8 +19,6 @@ __all__ = ["REFUTED_BY_WRITES", "NewWritesJudge", "may_be_refuted"]
 
 REFUTED_BY_WRITES = ("no-majority", "no-leader", "electing", "left")
 """The values of ``writes_reason`` that a new write refutes."""
-_COUNTING_MS = 1_000
-"""A node reports its counters at this interval, so a report can have writes that are this much older."""
 _MAX_BACKLOG_MS = 30_000
 """Writes that continue for this time after a fault are no backlog. If they end later, the clients have stopped."""
 _OTHER_SHARDS_CHECK_MS = 10_000
@@ -79,7 +77,7 @@ class NewWritesJudge:
             return False
         is_loss_probable = self._is_loss_probable(shard, quorum)
         fault_ms = self._last_fault_ms(shard, quorum, is_loss_probable=is_loss_probable)
-        delay_ms = _COUNTING_MS if self._quorums.may_be_larger(quorum) else APPLYING_MS
+        delay_ms = COUNTED_MS if self._quorums.may_be_larger(quorum) else APPLYING_MS
         pause_ms = shard.progress.steady_pause_ms
         ends_ms = 0
         for replica in writers:
@@ -91,7 +89,7 @@ class NewWritesJudge:
                 ends_ms = max(ends_ms, replica.applied_ms + pause_ms)
             elif self._may_have_majority(quorum) and not was_stopped and replica.applied_ms >= fault_ms - pause_ms:
                 # Its next report decides. By default, the finding about a lost majority waits as long.
-                ends_ms = max(ends_ms, fault_ms + 2 * _COUNTING_MS)
+                ends_ms = max(ends_ms, fault_ms + 2 * COUNTED_MS)
         if self._time.now_ms >= ends_ms:
             return False
         shard.judge_again(ends_ms)

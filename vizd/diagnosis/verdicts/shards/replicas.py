@@ -41,8 +41,8 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     :ivar counts_writes: the replica reports the writes that it applies.
     :ivar applied_ms: when it last reported some, by the clock of the log; else 0.
     :ivar steady_since_ms: since when it has reported them without an unusual pause, up to ``applied_ms``.
-    :ivar stalled_ms: since when its engine stalls, as far as no write has disproved that; else 0. See ``stalls``.
-    :ivar last_stall_ms: when it last reported a stall.
+    :ivar stall_from_ms: when the last stall of its engine was first reported, and ``last_stall_ms`` when last; else 0.
+    :ivar is_stalled: no write has disproved that stall. See ``stalls``.
     """
 
     first_s: int
@@ -52,8 +52,13 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     counts_writes: bool = False
     applied_ms: int = 0
     steady_since_ms: int = 0
-    stalled_ms: int = 0
+    stall_from_ms: int = 0
     last_stall_ms: int = 0
+    is_stalled: bool = False
+
+    def stalls_at(self, at_ms: int) -> bool:
+        """Return whether an instant is within its last stall."""
+        return self.stall_from_ms <= at_ms and (self.is_stalled or at_ms < self.last_stall_ms)
 
 
 class Group(msgspec.Struct, array_like=True):

@@ -94,8 +94,13 @@ class Shard(msgspec.Struct, array_like=True):
 
     @property
     def stalled_ms(self) -> int:
-        """The earliest ``stalled_ms`` of its replicas; 0 if none stalls. Unlike ``stalled``, this needs no finding."""
-        return min([each.stalled_ms for each in self.group.replicas.values() if each.stalled_ms], default=0)
+        """Since when one of its replicas stalls; 0 if none does. Unlike ``stalled``, this needs no finding."""
+        return min((each.stall_from_ms for each in self.group.replicas.values() if each.is_stalled), default=0)
+
+    @property
+    def stopped_by_stall_ms(self) -> int:
+        """Since when that stall can have stopped it. While a majority writes without it, this is about now."""
+        return max(self.stalled_ms, self.progress.worked_ms)
 
     @property
     def last_stall_ms(self) -> int:

@@ -2,64 +2,69 @@
 
 A stall counts here from its first report, whether or not it gets a finding. It lasts until writes disprove it: a
 restart repairs no engine, and without clients, an engine reports no stall.
+
+All times are those of the events. After a pause of the daemon, the nodes deliver theirs one after the other. So a stall
+can be reported after the writes of another replica that it puts in doubt, or be over before these arrive.
 """
 
+from vizd.diagnosis.verdicts.event import COUNTED_MS, READING_MS
 from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 
-__all__ = ["KEEPING_UP", "note_count", "note_fsync", "note_stall", "note_working"]
+__all__ = ["KEEPING_UP", "note_stall", "note_stored", "note_working"]
 
 KEEPING_UP = 0.75
 """An engine keeps up with its clients if it ends this share of the writes that begin. Their number varies."""
-_TOGETHER_MS = 2_000
-"""The replicas of a shard report the same write within this time."""
-_COUNTED_MS = 1_000
-"""An engine counts its writes for this time."""
 _UNFOUND_MS = 6_000
 """A stall that stops writes has a finding after this time."""
 _SAME_STALL_MS = 60_000
 """A stall that is reported again after this time is a new one. By default, the incident of the last one has ended."""
 
 
-def note_stall(replica: ReplicaEvidence, at_ms: int) -> None:
+def note_stall(shard: Shard, replica: ReplicaEvidence, at_ms: int, now_ms: int) -> None:
     """Record that an engine has reported a stall."""
-    if not replica.stalled_ms or at_ms - replica.last_stall_ms > _SAME_STALL_MS:
-        replica.stalled_ms = at_ms
+    if not replica.is_stalled or at_ms - replica.last_stall_ms > _SAME_STALL_MS:
+        replica.stall_from_ms = at_ms
+    replica.is_stalled = True
     replica.last_stall_ms = at_ms
+    # The last write that seemed to show work has arrived before this report.
+    is_late = now_ms - at_ms > READING_MS
+    if is_late and replica.stall_from_ms < shard.progress.worked_ms <= at_ms + COUNTED_MS:
+        shard.progress.worked_ms = replica.stall_from_ms
 
 
-def note_count(shard: Shard, node: int, at_ms: int, *, begun: int, ended: int) -> None:
-    """End the stall of a replica if a count of its writes shows that the stall is over, or only delays them."""
+def note_stored(shard: Shard, node: int, at_ms: int, *, begun: int = 1, ended: int = 1) -> None:
+    """End the stall of a replica if its writes show that the stall is over, or only delays them.
+
+    :param begun: with ``ended``, the writes of one count. An fsync shows one write, and not whether others wait.
+    """
     replica = shard.group.replicas[node]
     if ended < KEEPING_UP * begun:
         return
-    is_over = at_ms - replica.last_stall_ms >= _COUNTED_MS
-    stalled_for_ms = at_ms - replica.stalled_ms
-    has_left_none_waiting = 0 < stalled_for_ms <= _COUNTED_MS and ended >= begun
+    is_over = at_ms - replica.last_stall_ms >= COUNTED_MS
+    stalled_for_ms = at_ms - replica.stall_from_ms
+    has_left_none_waiting = replica.counts_writes and 0 < stalled_for_ms <= COUNTED_MS and ended >= begun
     # Clients that wait for their writes begin few new ones. So an engine can seem to keep up until it has a finding.
     is_only_delay = begun > 0 and node not in shard.stalled and (has_left_none_waiting or stalled_for_ms > _UNFOUND_MS)
     if is_over or is_only_delay:
-        replica.stalled_ms = 0
-
-
-def note_fsync(shard: Shard, node: int, at_ms: int) -> None:
-    """Do the same for a replica that counts no writes. Its fsync shows a write, and not whether others wait."""
-    replica = shard.group.replicas[node]
-    is_only_delay = node not in shard.stalled and at_ms - replica.stalled_ms > _UNFOUND_MS
-    if is_only_delay or at_ms - replica.last_stall_ms >= _COUNTED_MS:
-        replica.stalled_ms = 0
+        replica.is_stalled = False
 
 
 def note_working(shard: Shard, leader: int | None, at_ms: int) -> None:
-    """Record that a shard works, after one of its writes, unless that may be one of the few in a stall."""
+    """Record that a shard has written. During a stall, that counts as far as a majority has stored it without one."""
     replicas = shard.group.replicas
-    if shard.stalled_ms:
-        storing = [node for node, replica in replicas.items() if _stores_without_stall(replica, at_ms)]
-        if leader not in storing or 2 * len(storing) <= len(replicas):
+    unstalled = {node: replica for node, replica in replicas.items() if not replica.stalls_at(at_ms)}
+    if len(unstalled) < len(replicas):
+        stored_ms = sorted((_stored_until_ms(each, at_ms) for each in unstalled.values()), reverse=True)
+        majority = len(replicas) // 2 + 1
+        if leader not in unstalled or len(stored_ms) < majority:
             return
+        at_ms = stored_ms[majority - 1]
     shard.progress.worked_ms = max(at_ms, shard.progress.worked_ms)
 
 
-def _stores_without_stall(replica: ReplicaEvidence, at_ms: int) -> bool:
-    stored_ms = replica.applied_ms if replica.counts_writes else 1_000 * replica.fsync_s
-    return not replica.stalled_ms and abs(at_ms - stored_ms) <= _TOGETHER_MS
+def _stored_until_ms(replica: ReplicaEvidence, at_ms: int) -> int:
+    """Return when a replica last stored a write, up to an instant; 0 if only later ones are known."""
+    if not replica.counts_writes:
+        return min(at_ms, 1_000 * replica.fsync_s)
+    return min(at_ms, replica.applied_ms) if replica.steady_since_ms <= at_ms else 0

@@ -14,7 +14,7 @@ from vizd.diagnosis.verdicts.nodes.node_evidence import CATCHING_UP_MS
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.shards.shard_writes import writing_replicas
-from vizd.diagnosis.verdicts.shards.stalls import note_fsync, note_working
+from vizd.diagnosis.verdicts.shards.stalls import note_stored, note_working
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.storage.disks import Disks
 from vizd.events.catalogue import KINDS
@@ -51,8 +51,8 @@ class ReplicaFsyncs:
         replica = shard.group.replicas[node]
         replica.fsync_s = self._time.second
         replica.missed = 0
-        if replica.stalled_ms and not replica.counts_writes:
-            note_fsync(shard, node, self._time.now_ms)
+        if replica.is_stalled and not replica.counts_writes:
+            note_stored(shard, node, self._time.now_ms)
         if shard.progress.written_ms // 1_000 != self._time.now_ms // 1_000 and self._shows_write(shard):
             shard.progress.note_write(self._time.now_ms)
             note_working(shard, shard.leadership.winner, self._time.now_ms)
