@@ -16,6 +16,8 @@ _FAILS = {"how": "fails", "how_it_was": "failed"}
 _HANGS = {"how": "hangs", "how_it_was": "hung"}
 _LONG_START_MS = 40_000
 """A process that was ended after this time has hung, and not failed."""
+_PROBING_MS = 20_000
+"""A process that has run for this time has probed its disk, and a failure of that has a finding."""
 _WRITING_MS = 60_000
 """A shard counts as written without a node for this time after its last write."""
 
@@ -98,6 +100,11 @@ class StartFailing(Rule):
         if death.failed_starts < LOOP_STARTS:
             return False
         shards = self.cluster.shards
+        # A process that keeps running and reports a failed disk can't write either. That disk has paged.
+        running_ms = self.cluster.time.now_ms - self.cluster.members[node].process_ms
+        has_started = self.cluster.members.is_talking(node) and running_ms >= _PROBING_MS
+        if has_started and shards.disks.has_bad_probe(node):
+            return False
         commits_s = (shards.evidence[shard].leadership.committed_s for shard in shards.of_node(node))
         earliest_ms = max(death.since_ms + APPLYING_MS, self.cluster.time.now_ms - _WRITING_MS)
         return max(commits_s, default=0) * 1_000 > earliest_ms
