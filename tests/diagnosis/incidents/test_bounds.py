@@ -164,6 +164,14 @@ class OverlapTests(SynchronousTestCase):
         faults = Fault(Kind.FREEZE, 16, {2: 48.5}), Fault(Kind.LEAVE, 16, {1: 37})
         self.check_bound(Story(2000073, 4, faults, downtimes=(Span(14.5, 18),), daemon_fault=DaemonFault.FREEZE))
 
+    def test_a_write_in_a_pause_of_the_daemon_does_not_end_an_outage_that_begins_after_it(self) -> None:
+        faults = (
+            Fault(Kind.FREEZE, 15.5, {1: 31}),
+            Fault(Kind.STALL, 17.5, {2: 31.5}),
+            Fault(Kind.FREEZE, 20, {4: 35.5}),
+        )
+        self.check_bound(Story(2002081, 4, faults, downtimes=(Span(12, 18.5),)))
+
     def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
         stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)
         faults = Fault(Kind.CRASH, 15.5, {2: 38.5}), Fault(Kind.PARTITION, 23, {1: 50.5}), stall

@@ -87,6 +87,11 @@ class StartTests(FaultCase):
         self.assertIn("its start fails", outage.told.text)
         self.assertIn("no writes", outage.told.text)
 
+    def test_a_start_does_not_hang_if_only_a_full_disk_keeps_its_node_from_writing(self) -> None:
+        faults = Fault(Kind.FAILING_START, 15, {3: 33.5}, amount=1), Fault(Kind.FULL_DISK, 17, {3: 100})
+        titles = [told.title for told in self.play(*faults, has_swim=False).chat]
+        self.assertNotRegex(" ".join(titles), "start h[au]ng")
+
     def test_a_failed_start_is_named_at_once_if_a_disk_has_failed_beside_it(self) -> None:
         faults = Fault(Kind.HANGING_DISK, 5, {3: 45}), Fault(Kind.FAILING_START, 20, {1: 45}, amount=4)
         [named_s] = [ring.at_s for ring in play(Story(1, 3, faults)).rings if "its start fails" in ring.told.title]
@@ -155,6 +160,11 @@ class FreezeTests(FaultCase):
         faults = Fault(Kind.FREEZE, 16, {1: 47}), Fault(Kind.FREEZE, 18.5, {3: 31.5})
         outcome = play(Story(2000130, 3, faults, downtimes=(Span(10, 23),)))
         self.assertRegex(outcome.chat[-1].title, "^ENDED: Nodes 1 and 3 did not answer")
+
+    def test_nor_if_it_has_missed_one_before_its_own_freeze_and_reports_that_late(self) -> None:
+        faults = Fault(Kind.FREEZE, 16, {1: 39}), Fault(Kind.FREEZE, 21, {3: 45})
+        outcome = play(Story(2002375, 3, faults, downtimes=(Span(17, 38.5),), daemon_fault=DaemonFault.KILL))
+        self.assertRegex(outcome.chat[-1].title, "^ENDED: Node 3 did not answer")
 
 
 class MergeTests(FaultCase):

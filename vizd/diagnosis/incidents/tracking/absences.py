@@ -310,14 +310,14 @@ class Absences:
     def _shows_running(self, absence: Absence, report: Report) -> bool:
         """Return whether a report by the node of an absence shows a partition.
 
-        A process that was frozen misses the others only when it continues. The two sides of a partition miss each other
-        at about the same time.
+        A process that was frozen misses the others only before that, or when it continues. A node in a partition
+        suspects or confirms them just after they have missed it.
         """
         time = self._cluster.time
         if not absence.was_only_partitioned and self._was_node_away(report):
             return False
         missed_ms = min(_missed_ms(absence), self._downtime.backlog.missed_ms.get(absence.node, NEVER_MS))
-        is_mutual = missed_ms == NEVER_MS or abs(report.since_ms - missed_ms) <= SUSPECTED_MS
+        is_mutual = missed_ms == NEVER_MS or 0 <= report.since_ms - missed_ms <= SUSPECTED_MS
         if absence.has_been(SILENT):
             is_late = time.now_ms - report.since_ms > _LATE_MS
             return is_late and is_mutual and report.since_ms >= absence.since_ms

@@ -244,10 +244,12 @@ class Downtime:
             return None
         if shard.stalled_ms or shard.last_stall_ms >= problem.from_ms:
             return None
-        if problem.shard in self.backlog.first_write_ms:
-            return self.backlog.first_write_ms[problem.shard]
         expects_writes = shard.reports_commits and shard.progress.is_used
-        return None if expects_writes else self.backlog.first_election_ms.get(problem.shard)
+        elected_ms = None if expects_writes else self.backlog.first_election_ms.get(problem.shard)
+        resumed_ms = self.backlog.first_write_ms.get(problem.shard, elected_ms)
+        # The outage may be due to a later failure, and this sign of work be from before it.
+        failed_ms = max((each.since_ms for each in record.absences if each.node in shard.nodes), default=0)
+        return resumed_ms if resumed_ms is not None and resumed_ms > failed_ms else None
 
     def _end_ms(self, problem: Problem, record: Record) -> int | None:
         """Return when a problem ended in the downtime; ``None`` if no event shows that."""
