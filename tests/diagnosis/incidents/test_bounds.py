@@ -172,6 +172,16 @@ class OverlapTests(SynchronousTestCase):
         )
         self.check_bound(Story(2002081, 4, faults, downtimes=(Span(12, 18.5),)))
 
+    def test_a_stall_counts_that_has_stopped_its_shard_until_a_moment_before_the_outage(self) -> None:
+        faults = (
+            Fault(Kind.STALL, 16, {1: 41}, amount=1),
+            Fault(Kind.CRASH, 21, {1: 38}),
+            Fault(Kind.CRASH, 23.5, {2: 45}),
+        )
+        outcome = play(Story(2002001, 3, faults, has_swim=False))
+        self.assertEqual(sum(stop.span.length_s for stop in outcome.stops if stop.shard == 0), 20)
+        self.assertRegex(outcome.chat[-1].text, "for up to 2[0-5] s")
+
     def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
         stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)
         faults = Fault(Kind.CRASH, 15.5, {2: 38.5}), Fault(Kind.PARTITION, 23, {1: 50.5}), stall

@@ -61,7 +61,10 @@ def earliest_start_ms(
         of_leader = None if status.latest_leader is None else failed.get(status.latest_leader)
         if of_leader and max(shard.progress.worked_ms - APPLYING_MS, noticed_ms - _CAUSE_MS) <= of_leader.from_ms:
             starts_ms.append(_worked_until_ms(shard, of_leader))
-        starts_ms.append(shard.trouble_stall_ms or NEVER_MS)
+        # A stall can have stopped it until a moment ago, too briefly for a finding, as when its node then dies.
+        stalled_ms, unstalled_ms = shard.progress.stall_stop
+        if unstalled_ms >= noticed_ms - _UNFOUND_MS:
+            starts_ms.append(stalled_ms)
         starts_ms.append(downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record))
     from_ms = min(starts_ms)
 

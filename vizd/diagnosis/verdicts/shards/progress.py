@@ -53,6 +53,7 @@ class Progress(msgspec.Struct, array_like=True):
     :ivar resumed_ms: when it last wrote after a short pause in which a write was overdue.
     :ivar earlier_gap_ms: ``gap_ms`` before that pause.
     :ivar worked_ms: the time of its last write that was not one of the few in a stall. See ``stalls``.
+    :ivar stall_stop: the last time before that in which a stall can have stopped it, as its start and its end.
     """
 
     written_ms: int = 0
@@ -68,6 +69,7 @@ class Progress(msgspec.Struct, array_like=True):
     resumed_ms: int = 0
     earlier_gap_ms: int = _MAX_GAP_MS
     worked_ms: int = 0
+    stall_stop: tuple[int, int] = (0, 0)
 
     def note_write(self, now_ms: int) -> None:
         """Record that the shard has written."""

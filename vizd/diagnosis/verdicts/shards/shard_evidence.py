@@ -45,7 +45,6 @@ class Shard(msgspec.Struct, array_like=True):
     :ivar recovery: the count of its fsyncs after an outage; ``None`` unless its ``writes_reason`` is ``recovering``.
     :ivar noticed_ms: when the daemon noticed the trouble. This can be some seconds after ``trouble_ms``.
     :ivar progress: its recent writes and elections.
-    :ivar trouble_stall_ms: since when a stall can have stopped it, as of the start of its last trouble; else 0.
     """
 
     seen_s: int
@@ -58,7 +57,6 @@ class Shard(msgspec.Struct, array_like=True):
     recovery: Recovery | None = None
     noticed_ms: int = 0
     progress: Progress = msgspec.field(default_factory=Progress)
-    trouble_stall_ms: int = 0
 
     @property
     def nodes(self) -> set[int]:

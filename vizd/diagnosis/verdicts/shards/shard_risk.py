@@ -230,9 +230,6 @@ class RiskJudge:
         if shard.trouble_ms is None:
             shard.trouble_ms = self._trouble_start_ms(shard, quorum)
             shard.noticed_ms = self._time.now_ms
-            # The writes that end the stall can arrive before the finding about this trouble opens.
-            is_stalling = shard.stalled_ms > 0 and self._time.now_ms - shard.last_stall_ms < _RECENT_CAUSE_MS
-            shard.trouble_stall_ms = shard.stopped_by_stall_ms if is_stalling else 0
 
     def _trouble_start_ms(self, shard: Shard, quorum: Quorum) -> int:
         """Return when a trouble that is noticed now has started: at the latest of its recent causes, or else now."""

@@ -17,6 +17,8 @@ KEEPING_UP = 0.75
 """An engine keeps up with its clients if it ends this share of the writes that begin. Their number varies."""
 _UNFOUND_MS = 6_000
 """A stall that stops writes has a finding after this time."""
+_PAUSE_MS = 2 * COUNTED_MS
+"""A busy shard that shows no work for longer than this has stopped."""
 _SAME_STALL_MS = 60_000
 """A stall that is reported again after this time is a new one. By default, the incident of the last one has ended."""
 
@@ -60,7 +62,19 @@ def note_working(shard: Shard, leader: int | None, at_ms: int) -> None:
         if leader not in unstalled or len(stored_ms) < majority:
             return
         at_ms = stored_ms[majority - 1]
-    shard.progress.worked_ms = max(at_ms, shard.progress.worked_ms)
+    progress = shard.progress
+    if at_ms - progress.worked_ms > _PAUSE_MS:
+        _note_stall_stop(shard, at_ms)
+    progress.worked_ms = max(at_ms, progress.worked_ms)
+
+
+def _note_stall_stop(shard: Shard, resumed_ms: int) -> None:
+    """Record the part of a pause in the work of a shard in which one of its engines has stalled."""
+    progress = shard.progress
+    stalled = [each for each in shard.group.replicas.values() if each.last_stall_ms > progress.worked_ms]
+    if stalled:
+        from_ms = max(progress.worked_ms, min(each.stall_from_ms for each in stalled))
+        progress.stall_stop = (from_ms, min(resumed_ms, shard.last_stall_ms))
 
 
 def _stored_until_ms(replica: ReplicaEvidence, at_ms: int) -> int:
