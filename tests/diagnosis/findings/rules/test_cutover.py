@@ -1,7 +1,10 @@
 """Tests of ``vizd.diagnosis.findings.rules.cutover``."""
 
+from twisted.trial.unittest import SynchronousTestCase
+
 from tests.support.events.decoded import window_event
 from tests.support.folds.folded_cluster import START_MS, RuleTests, restated
+from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.folds.windows import mark
 
 
@@ -118,3 +121,38 @@ class CutoverWithoutSnapshotTests(RuleTests):
 
     def test_without_moves_there_is_no_data(self) -> None:
         self.assertNoDataUntil([window_event("Shard.Plan", shard=7)])
+
+
+class ShortRestartTests(SynchronousTestCase):
+    """The cutover arrives after a restart of the daemon, before nodes 2 and 3 have reconnected."""
+
+    def setUp(self) -> None:
+        self.cluster = ScriptedCluster(shards=1, leaders=[1])
+        self.cluster.apply(15, 1, 2, 3)
+        self.step("SnapshotStart", node=1)
+        self.cluster.restart_daemon(has_log=True, after_s=3)
+        self.cluster.reconnect(1)
+        self.step("Cutover", node=1)
+        self.cluster.wait(4)
+
+    def step(self, kind: str, node: int) -> None:
+        self.cluster.send(self.cluster.event(f"Shard.{kind}", node, shard=0))
+
+    def has_finding(self) -> bool:
+        self.cluster.apply(10, 1, 2, 3)
+        return "cutover-without-snapshot" in self.cluster.rules()
+
+    def test_it_is_checked_when_they_are_back(self) -> None:
+        self.cluster.reconnect(2, 3)
+        self.assertTrue(self.has_finding())
+
+    def test_one_of_them_can_still_report_the_snapshot(self) -> None:
+        self.cluster.reconnect(2, 3)
+        self.step("SnapshotDone", node=2)
+        self.assertFalse(self.has_finding())
+        self.assertEqual(self.cluster.all_incidents(), [])
+
+    def test_it_is_not_checked_if_one_of_them_has_ended_with_its_buffer(self) -> None:
+        self.cluster.reconnect(3)
+        self.cluster.start(2)
+        self.assertFalse(self.has_finding())

@@ -27,13 +27,14 @@ _PROBLEM = "{shard} moved before [its snapshot was|their snapshots were] done"
 
 
 class _Move(msgspec.Struct, array_like=True):
-    """A move of a shard that has not been cut over yet.
+    """A move of a shard whose cutover has not been checked yet.
 
     :ivar since_ms: when the first reported step happened.
     :ivar position: the position in the log after the window with that report.
     :ivar is_copied: the snapshot is done.
     :ivar reporters: the nodes that have reported the move.
     :ivar step_ts: the time of its newest step, by the clock of the reporter.
+    :ivar awaited: it was cut over before these nodes had delivered their buffers, after a restart of the daemon.
     """
 
     since_ms: int
@@ -41,6 +42,7 @@ class _Move(msgspec.Struct, array_like=True):
     is_copied: bool = False
     reporters: set[int] = set()
     step_ts: int = 0
+    awaited: set[int] = set()
 
 
 class CutoverWithoutSnapshot(Rule):
@@ -113,24 +115,45 @@ class CutoverWithoutSnapshot(Rule):
         # The move is removed, so that a second report of the same cutover is ignored.
         move = self._moves.pop(event.shard, None)
         # A restated cutover has happened at some earlier time, and the log may lack the steps before it.
-        if move is None or move.is_copied or event.restated or self._may_lack_steps(move, event.shard):
+        if move is None or move.is_copied or event.restated:
             return
+        move.reporters.add(event.node)
+        move.awaited = set(filter(self.cluster.members.is_interrupted, self._senders(move, event.shard)))
+        if move.awaited:
+            self._moves.set_newest(event.shard, move)
+        elif not self._may_lack_steps(move, event.shard):
+            self._report(move, event.shard)
+
+    def process_second(self) -> None:
+        """Check the cutovers that have waited for nodes, once these are back or have had the time for that."""
+        members = self.cluster.members
+        for shard, move in list(self._moves.items()):
+            if not move.awaited or any(map(members.is_interrupted, move.awaited)):
+                continue
+            del self._moves[shard]
+            has_all_steps = not (self._has_one_ended(move.awaited, move) or self._may_lack_steps(move, shard))
+            if has_all_steps and not move.is_copied:
+                self._report(move, shard)
+
+    def _report(self, move: _Move, shard: int | None) -> None:
         self.cases.report_condition(
-            {"shard": event.shard},
-            f"Shard {event.shard} was cut over before its snapshot was done.",
-            conclusive=self.cluster.has_all_events((*move.reporters, event.node), move.since_ms),
+            {"shard": shard},
+            f"Shard {shard} was cut over before its snapshot was done.",
+            conclusive=self.cluster.has_all_events(move.reporters, move.since_ms),
             lapses_after_ms=_LAPSES_AFTER_MS,
             evidence=(move.position,),
         )
 
+    def _senders(self, move: _Move, shard: int | None) -> set[int]:
+        """Return the nodes that can have reported a step. Any replica may have become the leader."""
+        replicas = {node for node in self.cluster.members.evidence if shard in self.cluster.shards.of_node(node)}
+        return move.reporters | replicas
+
     def _may_lack_steps(self, move: _Move, shard: int | None) -> bool:
-        """Return whether a node may have steps in its buffer, or have ended with them, after a daemon's pause."""
-        members = self.cluster.members
-        # Any replica may have become the leader during the pause.
-        nodes = move.reporters | {node for node in members.evidence if shard in self.cluster.shards.of_node(node)}
-        if any(map(members.is_interrupted, nodes)):
-            return True
-        if move.since_ms >= self.cluster.time.listening_ms:
-            return False
-        senders = map(members.get, nodes)
-        return any(each is None or (each.away_ms or each.process_ms) > move.since_ms for each in senders)
+        """Return whether a node may have ended with steps in its buffer, which it kept during a daemon's pause."""
+        return move.since_ms < self.cluster.time.listening_ms and self._has_one_ended(self._senders(move, shard), move)
+
+    def _has_one_ended(self, nodes: set[int], move: _Move) -> bool:
+        """Return whether one of some nodes has gone away or restarted since the start of a move."""
+        members = map(self.cluster.members.get, nodes)
+        return any(each is None or (each.away_ms or each.process_ms) > move.since_ms for each in members)
