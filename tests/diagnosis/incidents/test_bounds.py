@@ -195,6 +195,11 @@ class OverlapTests(SynchronousTestCase):
         faults = Fault(Kind.STALL, 10, {1: 60}, amount=1), Fault(Kind.CRASH, 35, {2: 55, 3: 55})
         self.assertRegex(play(Story(4, 3, faults)).chat[-1].text, r"for up to 2[0-9] s")
 
+    def test_a_fault_at_the_end_of_a_long_pause_of_the_daemon_has_a_close_bound(self) -> None:
+        for fault in Fault(Kind.CRASH, 60, {2: 100, 3: 100}), Fault(Kind.STALL, 60, {2: 100}, amount=1):
+            outcome = play(Story(1, 3, (fault,), downtimes=(Span(15, 70),)))
+            self.assertRegex(outcome.chat[-1].text, r"for up to 4\d s")
+
     def test_a_single_fault_has_a_close_bound(self) -> None:
         for fault in Fault(Kind.CRASH, 15, {2: 35, 3: 35}), Fault(Kind.STALL, 15, {2: 35}):
             self.assertRegex(play(Story(1, 3, (fault,))).chat[-1].text, r"for (up to )?2[0-2] s")

@@ -49,6 +49,8 @@ __all__ = ["Absences", "current_links", "take_back_restarts"]
 
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
+_LEAD_MS = 3_000
+"""One side of a partition suspects the other one at most this much earlier than it is suspected."""
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
 _MAX_LINKS = 200
@@ -310,14 +312,14 @@ class Absences:
     def _shows_running(self, absence: Absence, report: Report) -> bool:
         """Return whether a report by the node of an absence shows a partition.
 
-        A process that was frozen misses the others only before that, or when it continues. A node in a partition
-        suspects or confirms them just after they have missed it.
+        A process that was frozen misses the others only before that, or when it continues. The two sides of a
+        partition miss each other at about the same time.
         """
         time = self._cluster.time
         if not absence.was_only_partitioned and self._was_node_away(report):
             return False
         missed_ms = min(_missed_ms(absence), self._downtime.backlog.missed_ms.get(absence.node, NEVER_MS))
-        is_mutual = missed_ms == NEVER_MS or 0 <= report.since_ms - missed_ms <= SUSPECTED_MS
+        is_mutual = missed_ms == NEVER_MS or -_LEAD_MS <= report.since_ms - missed_ms <= SUSPECTED_MS
         if absence.has_been(SILENT):
             is_late = time.now_ms - report.since_ms > _LATE_MS
             return is_late and is_mutual and report.since_ms >= absence.since_ms

@@ -217,9 +217,16 @@ class Downtime:
             possible_ms = unobserved_ms
         else:
             return noticed_ms
-        # A later write says nothing about the time before the outage was noticed. Fsyncs are dated by their arrival.
-        is_dated_by_write = evidence.reports_commits and worked_ms <= noticed_ms
-        return min(noticed_ms, max(possible_ms, worked_ms) if is_dated_by_write else possible_ms)
+        # Fsyncs are dated by their arrival. A write after the outage was noticed says nothing about its start.
+        signs_ms = [worked_ms, self._last_write_ms(shard)] if evidence.reports_commits else []
+        return min(noticed_ms, max([possible_ms, *(at_ms for at_ms in signs_ms if at_ms <= noticed_ms)]))
+
+    def _last_write_ms(self, shard: int) -> int:
+        """Return until when any replica applied writes in the downtime without a stall. A dead leader sends none."""
+        written_ms = self.backlog.last_write_ms.get(shard, 0)
+        replicas = self._cluster.shards.evidence[shard].group.replicas.values()
+        stalls_ms = [replica.stall_from_ms for replica in replicas if replica.stalls_at(written_ms)]
+        return min([written_ms - COUNTED_MS, *stalls_ms])
 
     # What has ended in the downtime.
 

@@ -63,7 +63,7 @@ def earliest_start_ms(
             starts_ms.append(_worked_until_ms(shard, of_leader))
         # A stall can have stopped it until a moment ago, too briefly for a finding, as when its node then dies.
         stalled_ms, unstalled_ms = shard.progress.stall_stop
-        if unstalled_ms >= noticed_ms - _UNFOUND_MS:
+        if noticed_ms - stalled_ms <= _CAUSE_MS and noticed_ms - unstalled_ms <= _UNFOUND_MS:
             starts_ms.append(stalled_ms)
         starts_ms.append(downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record))
     from_ms = min(starts_ms)

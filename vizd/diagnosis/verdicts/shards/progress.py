@@ -53,7 +53,7 @@ class Progress(msgspec.Struct, array_like=True):
     :ivar resumed_ms: when it last wrote after a short pause in which a write was overdue.
     :ivar earlier_gap_ms: ``gap_ms`` before that pause.
     :ivar worked_ms: the time of its last write that was not one of the few in a stall. See ``stalls``.
-    :ivar stall_stop: the last time before that in which a stall can have stopped it, as its start and its end.
+    :ivar stall_stop: the start and the end of its last pause of work during a stall.
     """
 
     written_ms: int = 0

@@ -29,7 +29,7 @@ def note_stall(shard: Shard, replica: ReplicaEvidence, at_ms: int, now_ms: int) 
         replica.stall_from_ms = at_ms
     replica.is_stalled = True
     replica.last_stall_ms = at_ms
-    # The last write that seemed to show work has arrived before this report.
+    # A late report takes back the work that a write within its stall has seemed to show.
     is_late = now_ms - at_ms > READING_MS
     if is_late and replica.stall_from_ms < shard.progress.worked_ms <= at_ms + COUNTED_MS:
         shard.progress.worked_ms = replica.stall_from_ms
