@@ -40,7 +40,8 @@ class LongIncidentCase(PageTestCase):
         now_ms = time.time_ns() // 1_000_000
         self.first_ms = now_ms - self.dead_hours * HOUR_MS
         gap_ms = range(self.first_ms + 20 * SECOND_MS, now_ms - self.recent_s * SECOND_MS)
-        write_log(self.log_directory, self.first_ms, now_ms - SECOND_MS, self.events_at, gap_ms)
+        self.written_until_ms = now_ms - SECOND_MS
+        write_log(self.log_directory, self.first_ms, self.written_until_ms, self.events_at, gap_ms)
         return self.start_with_log(*options)
 
     def start_with_log(self, *options: str) -> Daemon:
@@ -139,7 +140,8 @@ class EndedIncidentTests(LongIncidentCase):
 
     def test_its_page_of_the_archive_shows_the_time_of_a_link_without_websockets(self) -> None:
         # The end of the file must be in another second, because the headline would name that time too.
-        at_ms = self.incident()["to_ms"] - 5 * SECOND_MS
+        # Nothing is stored of the time in which the daemon starts, and that can be long.
+        at_ms = self.written_until_ms - 5 * SECOND_MS
         page = self.open(f"/archive/{self.incident_id}/?at={at_ms}", port=self.port_without_websockets())
         page.wait_for("that time is shown", lambda: page.part("headline").startswith(f"At {clock(at_ms)}: "))
         self.assertEqual(page.run("return location.search"), f"?at={at_ms}")
