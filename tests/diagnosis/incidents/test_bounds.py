@@ -182,6 +182,13 @@ class OverlapTests(SynchronousTestCase):
         self.assertEqual(sum(stop.span.length_s for stop in outcome.stops if stop.shard == 0), 20)
         self.assertRegex(outcome.chat[-1].text, "for up to 2[0-5] s")
 
+    def test_it_also_counts_if_its_reports_arrive_after_the_writes_of_the_next_leader(self) -> None:
+        stall = Fault(Kind.STALL, 16, {3: 33.5}, amount=1)
+        faults = stall, Fault(Kind.FREEZE, 19.5, {3: 43}), Fault(Kind.PARTITION, 22.5, {2: 49})
+        outcome = play(Story(2002087, 3, faults, downtimes=(Span(12.5, 29),)))
+        self.assertEqual(sum(stop.span.length_s for stop in outcome.stops if stop.shard == 2), 24.5)
+        self.assertRegex(outcome.chat[-1].text, "for up to 2[5-9] s")
+
     def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
         stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)
         faults = Fault(Kind.CRASH, 15.5, {2: 38.5}), Fault(Kind.PARTITION, 23, {1: 50.5}), stall

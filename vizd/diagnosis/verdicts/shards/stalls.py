@@ -29,10 +29,15 @@ def note_stall(shard: Shard, replica: ReplicaEvidence, at_ms: int, now_ms: int) 
         replica.stall_from_ms = at_ms
     replica.is_stalled = True
     replica.last_stall_ms = at_ms
-    # A late report takes back the work that a write within its stall has seemed to show.
+    progress = shard.progress
     is_late = now_ms - at_ms > READING_MS
-    if is_late and replica.stall_from_ms < shard.progress.worked_ms <= at_ms + COUNTED_MS:
-        shard.progress.worked_ms = replica.stall_from_ms
+    if not is_late or progress.worked_ms <= replica.stall_from_ms:
+        return
+    # The writes since the start of this stall were judged without it.
+    if progress.worked_ms <= at_ms + COUNTED_MS:
+        progress.worked_ms = replica.stall_from_ms
+    elif at_ms > progress.stall_stop[1]:
+        progress.stall_stop = (replica.stall_from_ms, at_ms)
 
 
 def note_stored(shard: Shard, node: int, at_ms: int, *, begun: int = 1, ended: int = 1) -> None:
