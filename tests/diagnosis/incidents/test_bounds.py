@@ -189,6 +189,11 @@ class OverlapTests(SynchronousTestCase):
         self.assertEqual(sum(stop.span.length_s for stop in outcome.stops if stop.shard == 2), 24.5)
         self.assertRegex(outcome.chat[-1].text, "for up to 2[5-9] s")
 
+    def test_so_does_the_stall_of_another_listed_shard_that_ends_before_the_outage_is_found(self) -> None:
+        stalls = Fault(Kind.STALL, 14, {1: 42.5}, amount=1), Fault(Kind.STALL, 23.5, {2: 45.5}, amount=1)
+        faults = *stalls, Fault(Kind.HANGING_DISK, 19.5, {3: 48.5})
+        self.check_bound(Story(905991, 3, faults, downtimes=(Span(11.5, 28.5),), daemon_fault=DaemonFault.KILL))
+
     def test_a_stall_that_is_found_after_the_recovery_of_the_other_shards_counts(self) -> None:
         stall = Fault(Kind.STALL, 27.5, {3: 52}, amount=1)
         faults = Fault(Kind.CRASH, 15.5, {2: 38.5}), Fault(Kind.PARTITION, 23, {1: 50.5}), stall

@@ -61,16 +61,15 @@ def earliest_start_ms(
         of_leader = None if status.latest_leader is None else failed.get(status.latest_leader)
         if of_leader and max(shard.progress.worked_ms - APPLYING_MS, noticed_ms - _CAUSE_MS) <= of_leader.from_ms:
             starts_ms.append(_worked_until_ms(shard, of_leader))
-        # A stall can have stopped it until a moment ago, too briefly for a finding, as when its node then dies.
-        stalled_ms, unstalled_ms = shard.progress.stall_stop
-        if noticed_ms - stalled_ms <= _CAUSE_MS and noticed_ms - unstalled_ms <= _UNFOUND_MS:
-            starts_ms.append(stalled_ms)
         starts_ms.append(downtime.earliest_stop_ms(status.shard, problem.current_from_ms, record))
     from_ms = min(starts_ms)
 
     # One stall can stop a shard, also one that gets no finding of its own.
     stalled = (each for each in _stalled_shards(record, cluster) if each.last_stall_ms >= from_ms - _CAUSE_MS)
     starts_ms += [_worked_until_ms(each, _Failure(each.stopped_by_stall_ms, each.stalled_ms)) for each in stalled]
+    # It can be over already, as when its node has died and another one leads.
+    stops = (each.progress.stall_stop for each in _listed_shards(record, cluster))
+    starts_ms += [start for start, end in stops if from_ms - start <= _CAUSE_MS and from_ms - end <= _UNFOUND_MS]
     # Writes can also hang in an engine that reports no stall. Then the few that end have seemed to show work.
     hanging = (each for each in record.problems if each.rule_class.stops_engine and not _follows_stall(each, evidence))
     hanging_ms = [each.current_from_ms for each in hanging if overlap(each.span, (from_ms, None))]
@@ -170,6 +169,10 @@ def _last_problem_end_ms(record: Record) -> int:
 
 def _stalled_shards(record: Record, cluster: Cluster) -> Iterator[Shard]:
     """Yield the shards that an incident lists, and that have an engine whose stall is not known to be over."""
+    return (shard for shard in _listed_shards(record, cluster) if shard.stalled_ms)
+
+
+def _listed_shards(record: Record, cluster: Cluster) -> Iterator[Shard]:
     evidence = cluster.shards.evidence
     listed = shards_of(record.problems).union(*(absence.new_leaders for absence in record.absences))
-    return (evidence[number] for number in listed & evidence.keys() if evidence[number].stalled_ms)
+    return (evidence[number] for number in listed & evidence.keys())
