@@ -12,7 +12,7 @@ from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.folds.windows import mark
 from tests.support.sim.recordings import played
 from tests.support.web.served_log import serve_file, serve_log
-from vizd.diagnosis.incidents.incident import Impact
+from vizd.diagnosis.incidents.incident import Advice, Impact
 from vizd.diagnosis.incidents.text.report import report
 from vizd.eventlog.marks import INTERRUPTED
 
@@ -26,6 +26,7 @@ HOSTILE = (
     "www.example.org",
     "a._b_.c",
     "a:smile:b",
+    '"<b>x</b>"',
 )
 
 
@@ -58,6 +59,13 @@ class ReportTests(SynchronousTestCase):
         cluster.kill(*range(11, 20))
         first_eight = ", ".join(f"node {node}" for node in range(11, 19))
         self.assertIn(f"- Nodes involved: {first_eight} and node 19.", report(cluster.one()))
+
+    def test_quoted_words_are_not_written_as_code(self) -> None:
+        cluster = ScriptedCluster()
+        cluster.kill(2)
+        sentences = 'See "Writes stop although a majority is up". They are answered with "not leader", or "no".'
+        text = report(replace(cluster.one(), advice=(Advice(sentences),)))
+        self.assertIn(f"- {sentences}", text.splitlines())
 
     def test_long_times_have_hours_and_days(self) -> None:
         cluster = ScriptedCluster()

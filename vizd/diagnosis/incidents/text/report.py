@@ -223,12 +223,13 @@ def _text(sentences: str) -> str:
 
 
 def _safe_word(word: str) -> str:
-    """Return a plain word as it is, and any other as code. Punctuation after it stays outside."""
-    stem = word.rstrip(".,:;)")
+    """Return a plain word as it is, and any other as code. Quotes, and punctuation after it, stay outside."""
+    quote = '"' if word.startswith('"') else ""
+    stem = word.removeprefix(quote).rstrip('.,:;)"')
     if not stem or _PLAIN_WORD.fullmatch(stem):
         return word
-    punctuation = word[len(stem) :]
-    return _code(stem) + punctuation
+    punctuation = word.removeprefix(quote + stem)
+    return quote + _code(stem) + punctuation
 
 
 def _code(text: str) -> str:
