@@ -34,33 +34,32 @@ from vizd.util.waiting_write import waiting_stream
 
 __all__ = ["main", "vizctl"]
 
-_COMMANDS = (
-    top,
-    status,
-    ok_to_stop,
-    shards,
-    stats,
-    state,
-    history,
-    tail,
-    incidents,
-    report,
-    notifications,
-    availability,
-    findings,
-    export,
-    open_command,
-    replay,
-    simulate,
-    watch,
-    forget,
-    silence,
-    ack,
-    notify_test,
+_COMMANDS_BY_JOB = {
+    "See the cluster": (top, status, shards, state, findings, tail, stats),
+    "Look into the past": (incidents, report, history, notifications, availability),
+    "Save and open a run": (export, open_command),
+    "Operate": (ack, silence, ok_to_stop, forget, notify_test),
+    "Publish events": (watch, simulate, replay),
+}
+"""All commands, by their heading in the help."""
+
+
+class _GroupByJob(click.Group):
+    """Lists its commands by job, each with the whole first line of its help."""
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        name_width = max(map(len, self.commands))
+        for job, commands in _COMMANDS_BY_JOB.items():
+            rows = [(str(each.name).ljust(name_width), str(each.help).partition("\n")[0]) for each in commands]
+            with formatter.section(job):
+                formatter.write_dl(rows)
+
+
+@click.group(
+    cls=_GroupByJob,
+    commands=[command for commands in _COMMANDS_BY_JOB.values() for command in commands],
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
 )
-
-
-@click.group(commands=_COMMANDS, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.version_option(__version__, prog_name="vizctl")
 @with_group_options
 @click.pass_context
