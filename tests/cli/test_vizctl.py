@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+from rich.cells import cell_len
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
@@ -28,6 +29,7 @@ from tests.support.tokens import both_ports, token_named
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
 from vizd.cli.commands import tail
 from vizd.cli.filters import FilterOptions
+from vizd.cli.main import vizctl
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
@@ -274,6 +276,16 @@ class OutputTests(VizctlCase):
 def shifted_clock(seconds: int) -> str:
     """Return the prelude of a daemon whose clock is ahead by this time."""
     return f"import time; real_ns = time.time_ns; time.time_ns = lambda: real_ns() + {seconds} * 10**9"
+
+    def test_a_wide_name_does_not_shift_the_columns_of_events(self) -> None:
+        for node, name in ((1, "db"), (2, "数据库")):
+            publisher = self.daemon.publisher(node, name)
+            self.addCleanup(publisher.close)
+            publisher.send([VizEvent(wal={"node": node, "fsync": {"ms": 3}})])
+            publisher.wait_stored()
+        narrow, wide = (line.partition("fsync")[0] for line in self.ask("history").splitlines())
+        self.assertIn("数据库", wide)
+        self.assertEqual(cell_len(wide), cell_len(narrow))
 
 
 class FollowedRestartTests(VizctlCase):
@@ -609,6 +621,13 @@ class RareAnswerTests(VizctlCase):
 
     def test_without_a_command_the_help_is_printed(self) -> None:
         self.assertRegex(self.vizctl(status=2).stderr, r"(?s)^Usage: vizctl .*\n  history ")
+
+    def test_the_help_groups_the_commands_and_cuts_no_description(self) -> None:
+        text = " ".join(self.vizctl("--help").stdout.split())
+        self.assertRegex(text, r"See the cluster: top .* Operate: ack ")
+        for name, command in vizctl.commands.items():
+            first_paragraph = command.help.split("\n\n")[0]
+            self.assertIn(f" {name} {first_paragraph}".replace("- ", "-"), text.replace("- ", "-"))
 
 
 class ErrorTests(VizctlCase):

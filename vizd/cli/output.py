@@ -18,7 +18,7 @@ from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text_with_rep
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH, is_shell_command
 from vizd.cli.missing_text import lost_text, unrecorded_text
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
-from vizd.cli.table_text import list_lines, next_steps, wrapped_rows
+from vizd.cli.table_text import list_lines, next_steps, padded, wrapped_rows
 from vizd.cli.text import wrap
 from vizd.cli.times import TIME_OF_DAY, DaemonClock, with_span
 from vizd.client.messages import Disconnected
@@ -32,6 +32,7 @@ _EVENT_COLOURS: dict[EventClass | None, str] = {EventClass.TRANSITION: "yellow",
 _SEVERITY_COLOURS = {"critical": "red", "warning": "yellow"}
 _GREY = "bright_black"
 """The colour of messages, and of problems that have ended."""
+_SUBJECT_WIDTH = 12
 _NARROW_WIDTH = 60
 """In a narrower terminal, the lines of events are shorter, and tables become lists."""
 
@@ -111,7 +112,7 @@ class Output:
         type_name = event["event"]["type"]
         # A newer daemon can send a type that has no label here.
         type_label = TYPE_LABELS.get(type_name) or escape_unprintable(type_name)
-        return f"{time}  {type_label:<5} {subject:<12} {text}"
+        return f"{time}  {type_label:<5} {padded(subject, _SUBJECT_WIDTH)} {text}"
 
     def print_gap(self, gap: Mapping[str, Any], remark: str = "") -> None:
         """Print that events are missing. A line of text ends with ``remark``."""

@@ -20,6 +20,7 @@ __all__ = [
     "ms_text",
     "name_order",
     "next_steps",
+    "padded",
     "percent_text",
     "rate_text",
     "state_word",
@@ -160,7 +161,7 @@ def wrapped_rows(rows: Iterable[Sequence[str]], width: int) -> list[str]:
     for row in table:
         wrapped_cells = map(_wrap_cell, row, widths, strict=False)
         lines = [
-            _SEPARATOR.join(map(_pad, parts, widths, strict=False)).rstrip()
+            _SEPARATOR.join(map(padded, parts, widths, strict=False)).rstrip()
             for parts in zip_longest(*wrapped_cells, fillvalue="")
         ]
         texts.append("\n".join(lines))
@@ -186,7 +187,8 @@ def _text_width(text: str) -> int:
     return len(text) if text.isascii() else cell_len(text)
 
 
-def _pad(text: str, width: int) -> str:
+def padded(text: str, width: int) -> str:
+    """Return ``text`` with spaces up to ``width`` cells of a terminal. ``str.ljust`` would count characters."""
     return text + " " * (width - _text_width(text))
 
 
