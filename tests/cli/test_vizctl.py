@@ -272,11 +272,6 @@ class OutputTests(VizctlCase):
             self.assertEqual(json.loads(self.line(process))["ts"] % 10, 4)
             self.assertEqual(self.end(process), (0, ""))
 
-
-def shifted_clock(seconds: int) -> str:
-    """Return the prelude of a daemon whose clock is ahead by this time."""
-    return f"import time; real_ns = time.time_ns; time.time_ns = lambda: real_ns() + {seconds} * 10**9"
-
     def test_a_wide_name_does_not_shift_the_columns_of_events(self) -> None:
         for node, name in ((1, "db"), (2, "数据库")):
             publisher = self.daemon.publisher(node, name)
@@ -286,6 +281,11 @@ def shifted_clock(seconds: int) -> str:
         narrow, wide = (line.partition("fsync")[0] for line in self.ask("history").splitlines())
         self.assertIn("数据库", wide)
         self.assertEqual(cell_len(wide), cell_len(narrow))
+
+
+def shifted_clock(seconds: int) -> str:
+    """Return the prelude of a daemon whose clock is ahead by this time."""
+    return f"import time; real_ns = time.time_ns; time.time_ns = lambda: real_ns() + {seconds} * 10**9"
 
 
 class FollowedRestartTests(VizctlCase):
