@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from tests.support.stories.draw import draw_story
 from tests.support.stories.draw_dense import draw_dense_story
+from tests.support.stories.durations import Excess, describe_excesses, measure_bounds
 from tests.support.stories.duties import find_duties
 from tests.support.stories.judge import Breach, Promise, judge
 from tests.support.stories.needless_pages import Doubt, explain_rings
@@ -35,6 +36,7 @@ class _Result(NamedTuple):
     duty_count: int
     excuses: list[Doubt]
     fails_if_mute: bool
+    excesses: list[Excess]
 
 
 def _check(story: Story) -> _Result:
@@ -48,6 +50,7 @@ def _check(story: Story) -> _Result:
         duty_count=len(duties),
         excuses=[why for _, why in explain_rings(story, outcome, duties) if isinstance(why, Doubt)],
         fails_if_mute=any(breach.promise is Promise.NO_LOST_PAGE for breach in mute_breaches),
+        excesses=list(measure_bounds(story, outcome)),
     )
 
 
@@ -65,6 +68,10 @@ def _print_summary(results: list[_Result]) -> None:
     broken = [{breach.promise for breach in result.breaches} for result in results]
     for promise in Promise:
         print(f"  {promise:50}{sum(promise in promises for promises in broken):5}")
+    print('By how much "for up to" exceeds the truth:')
+    excesses = [excess for result in results for excess in result.excesses]
+    for clients, text in describe_excesses(excesses).items():
+        print(f"  {clients:20}{text}")
 
 
 def _parse_arguments(arguments: list[str] | None) -> argparse.Namespace:

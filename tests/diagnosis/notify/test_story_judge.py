@@ -7,7 +7,7 @@ from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.stories.draw import draw_story
-from tests.support.stories.durations import find_wrong_durations
+from tests.support.stories.durations import Excess, find_wrong_durations, measure_bounds
 from tests.support.stories.duties import find_duties
 from tests.support.stories.judge import Promise, judge
 from tests.support.stories.needless_pages import Blame, Doubt, explain_rings
@@ -279,3 +279,17 @@ class DrawTests(SynchronousTestCase):
             sum(each.span.has(fault.at_s) for each in story.faults) for story in stories for fault in story.faults
         )
         self.assertEqual(max(at_once), 5)
+
+
+class ExcessTests(SynchronousTestCase):
+    def excesses(self, story: Story, *stops: Stop) -> list[Excess]:
+        end = told(230, "ENDED: Node 2 died.", "Impact: 2 shards took no writes for up to 1 min 5 s.", to_s=200)
+        return list(measure_bounds(story, outcome_of(news=(end,), stops=list(stops))))
+
+    def test_a_bound_is_compared_with_the_union_of_the_stops_of_its_shards(self) -> None:
+        stops = [stop(0, 50, 80), stop(1, 70, 90), stop(1, 100, 110), stop(4, 50, 200)]
+        self.assertEqual(self.excesses(story_of(CRASH), *stops), [Excess(15, is_busy=True)])
+
+    def test_a_pause_of_the_clients_is_counted_apart(self) -> None:
+        story = story_of(CRASH, idle=(Span(60, 70),))
+        self.assertEqual(self.excesses(story, stop(0, 50, 110)), [Excess(5, is_busy=False)])

@@ -1,8 +1,9 @@
-"""Finds the durations, dates and counts in messages that the truth excludes."""
+"""Finds the durations, dates and counts in messages that the truth excludes, and measures how close the bounds are."""
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple
 
 from tests.support.stories.duties import first_start_s
 from tests.support.stories.outcome import Outcome, Told
@@ -19,6 +20,46 @@ _ROUNDING_S = 2
 """A duration is given in whole seconds, and the events that date its start and its end come once a second."""
 _NOTICED_S = 5
 """Swim, or the silence of its stream, shows within this time that a node is away."""
+
+
+class Excess(NamedTuple):
+    """By how much a "for up to" exceeds the time in which at least one of its shards took no writes.
+
+    :ivar is_busy: the clients have tried to write throughout its incident.
+    """
+
+    seconds: float
+    is_busy: bool
+
+
+def measure_bounds(story: Story, outcome: Outcome) -> Iterator[Excess]:
+    """Yield the excess of each bound in a message about the end of an incident."""
+    for told in outcome.chat:
+        said = _OUTAGE.search(told.text)
+        if said is None or not said["bound"] or told.incidents[0]["state"] != "ended":
+            continue
+        true_s = _covered_s(_own_stops(story, outcome, told))
+        from_s, to_s = _span_of(told)
+        yield Excess(_said_s(said) - true_s, is_busy=story.has_clients(from_s - _NOTICED_S, to_s))
+
+
+def describe_excesses(excesses: Collection[Excess]) -> dict[str, str]:
+    """Return the number and the percentiles of the excesses with busy clients, and of the others."""
+    texts = {}
+    for clients, is_busy in (("busy clients", True), ("idle clients", False)):
+        seconds = sorted(each.seconds for each in excesses if each.is_busy == is_busy)
+        percentiles = [f"p{rank} {seconds[len(seconds) * rank // 100]:g} s" for rank in (50, 90) if seconds]
+        texts[clients] = ", ".join([f"{len(seconds)} bounds", *percentiles])
+    return texts
+
+
+def _covered_s(spans: Iterable[Span]) -> float:
+    """Return the length of the union of some spans."""
+    total_s = end_s = 0.0
+    for span in sorted(spans):
+        total_s += max(0, span.to_s - max(span.from_s, end_s))
+        end_s = max(end_s, span.to_s)
+    return total_s
 
 
 def find_wrong_durations(story: Story, outcome: Outcome) -> Iterator[str]:
@@ -51,6 +92,13 @@ def _short_outage(story: Story, outcome: Outcome, told: Told) -> Iterator[str]:
     said = _OUTAGE.search(told.text)
     if said is None:
         return
+    longest_s = max((span.length_s for span in _own_stops(story, outcome, told)), default=0)
+    if _is_too_short(said, longest_s, tolerance_s=_ROUNDING_S):
+        yield f"an outage of {longest_s:g} s is said to have lasted {said['bound'] or ''}{_said_s(said)} s"
+
+
+def _own_stops(story: Story, outcome: Outcome, told: Told) -> list[Span]:
+    """Return the stops that the message about the end of an incident has to count, up to the time of that message."""
     stops = [stop.span for stop in outcome.stops if stop.shard in told.incidents[0]["shards"] and not stop.is_planned]
     # An incident can date back to a leave or a lost write, and so span an outage whose own incident has ended.
     own = [span for span in stops if span.overlaps(*_span_of(told)) and not _was_reported(outcome, span, told.at_s)]
@@ -58,9 +106,7 @@ def _short_outage(story: Story, outcome: Outcome, told: Told) -> Iterator[str]:
     own = [span for span in own if not _is_left_to_other(outcome, span, told)]
     # One that was over under its silence is never sent.
     own = [span for span in own if not all(map(story.is_silenced, span))]
-    longest_s = max((min(span.to_s, told.at_s) - span.from_s for span in own), default=0)
-    if _is_too_short(said, longest_s, tolerance_s=_ROUNDING_S):
-        yield f"an outage of {longest_s:g} s is said to have lasted {said['bound'] or ''}{_said_s(said)} s"
+    return [Span(span.from_s, min(span.to_s, told.at_s)) for span in own]
 
 
 def _was_reported(outcome: Outcome, stop: Span, before_s: float) -> bool:
