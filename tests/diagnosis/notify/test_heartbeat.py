@@ -38,15 +38,15 @@ class HeartbeatTests(SynchronousTestCase):
         counts = []
         for seconds in (0, 59, 1, 60):
             self.clock.run(seconds)
-            counts.append(len(self.monitor.gets))
+            counts.append(len(self.monitor.paths))
         self.assertEqual(counts, [1, 1, 2, 3])
-        self.assertEqual(self.monitor.gets[0], f"/{SECRET}?status=up")
+        self.assertEqual(self.monitor.paths[0], f"/{SECRET}?status=up")
 
     def test_it_is_withheld_while_there_is_a_problem_and_sent_when_that_is_over(self) -> None:
         self.problem = "the disk is full"
         self.heartbeat.startService()
         self.clock.run(150)
-        self.assertEqual((self.monitor.gets, self.heartbeat.counts["withheld"]), ([], 3))
+        self.assertEqual((self.monitor.paths, self.heartbeat.counts["withheld"]), ([], 3))
         self.assertEqual(self.texts(), ["the heartbeat is withheld: the disk is full"])
         self.problem = None
         self.clock.run(1)
@@ -58,20 +58,26 @@ class HeartbeatTests(SynchronousTestCase):
         self.clock.run(60)
         self.assertEqual(self.heartbeat.counts, {"sent": 1, "failed": 1, "withheld": 0})
 
-    def test_post_is_tried_at_once_after_404_or_405_and_kept(self) -> None:
-        self.monitor.get_status = 405
+    def test_a_monitor_that_accepts_post_gets_no_get_which_it_might_ignore(self) -> None:
         self.heartbeat.startService()
         self.clock.run(60)
-        self.assertEqual((len(self.monitor.gets), len(self.monitor.posts), self.heartbeat.counts["sent"]), (1, 2, 2))
+        self.assertEqual((len(self.monitor.posts), self.monitor.gets, self.heartbeat.counts["sent"]), (2, [], 2))
 
-    def test_post_is_not_kept_if_it_fails_too(self) -> None:
-        self.monitor.status = 404
+    def test_get_follows_any_status_but_2xx_and_is_not_remembered(self) -> None:
+        self.monitor.get_status = 200
         self.heartbeat.startService()
-        self.clock.run(1)
-        self.monitor.status = 200
-        self.clock.run(60)
-        self.assertEqual((len(self.monitor.gets), len(self.monitor.posts)), (2, 1))
-        self.assertEqual(self.heartbeat.counts, {"sent": 1, "failed": 1, "withheld": 0})
+        self.clock.run(0)
+        for self.monitor.status in 302, 400, 404, 405, 501, 204:
+            self.clock.run(60)
+        self.assertEqual((len(self.monitor.posts), len(self.monitor.gets)), (7, 5))
+        self.assertEqual(self.heartbeat.counts, {"sent": 7, "failed": 0, "withheld": 0})
+
+    def test_both_statuses_are_named_if_they_differ(self) -> None:
+        self.monitor.status, self.monitor.get_status = 401, 405
+        self.heartbeat.startService()
+        self.clock.run(0)
+        expected = "could not send the heartbeat: it answered POST with HTTP status 401, and GET with 405"
+        self.assertEqual(self.texts(), [expected])
 
     def test_a_refusal_with_status_200_is_a_failure(self) -> None:
         self.monitor.page = b"OK (not found)"
@@ -106,7 +112,7 @@ class HeartbeatTests(SynchronousTestCase):
         self.beat_with(NO_PROXY="fd00::/8,[::1]")
         self.beat_with(ALL_PROXY=socks, NO_PROXY="127.0.0.1")
         self.beat_with(HTTPS_PROXY=socks)
-        self.assertEqual(self.monitor.gets, [f"/{SECRET}?status=up"] * 3)
+        self.assertEqual(self.monitor.paths, [f"/{SECRET}?status=up"] * 3)
 
     def test_an_http_proxy_is_used_and_is_named_if_it_fails(self) -> None:
         proxy = Webhook()
@@ -114,7 +120,7 @@ class HeartbeatTests(SynchronousTestCase):
         self.beat_with(**variables)
         proxy.close()
         self.beat_with(**variables)
-        self.assertEqual((len(proxy.gets), self.monitor.gets), (1, []))
+        self.assertEqual((len(proxy.paths), self.monitor.paths), (1, []))
         self.assertIn("it refused the connection (with the proxy in http_proxy)", self.texts()[-1])
 
     def test_an_unsupported_proxy_is_named_without_its_url_and_is_not_bypassed(self) -> None:
@@ -122,7 +128,7 @@ class HeartbeatTests(SynchronousTestCase):
         [text] = self.texts()
         self.assertIn("the proxy in ALL_PROXY is invalid, or of an unsupported type", text)
         self.assertNotRegex(text, f"{SECRET}|127")
-        self.assertEqual(self.monitor.gets, [])
+        self.assertEqual(self.monitor.paths, [])
 
     def test_the_forms_of_no_proxy(self) -> None:
         for url, exempting, others in (
@@ -169,7 +175,7 @@ class DaemonProblemTests(SynchronousTestCase):
         return daemon
 
     def assert_heartbeats(self, *, sent: int, withheld_because: list[str]) -> None:
-        self.assertEqual((len(self.monitor.gets), self.reasons()), (sent, withheld_because))
+        self.assertEqual((len(self.monitor.paths), self.reasons()), (sent, withheld_because))
 
     def reasons(self) -> list[str]:
         return [text.removeprefix(WITHHELD) for _, text in self.lines if text.startswith(WITHHELD)]

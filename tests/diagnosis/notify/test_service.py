@@ -127,8 +127,8 @@ class NotifierTests(SharedCase):
         for daemon in daemons:
             self.check_warnings(daemon)
         self.assertRegex(chat.titles(2)[1], r"^prod-eu: WARNING: Notifications to line . \(GoAlert\) fail.$")
-        beat_count = len(self.monitor.gets)
-        daemons[0].wait_until(lambda: len(self.monitor.gets) > beat_count + len(daemons))
+        beat_count = len(self.monitor.posts)
+        daemons[0].wait_until(lambda: len(self.monitor.posts) > beat_count + len(daemons))
         self.assertFalse(any(daemon.has_said("no pager accepts") for daemon in daemons))
         [page] = self.working_pager.posts
         self.assertIn(DIED, str(page))

@@ -18,8 +18,8 @@ class Webhook:
     :ivar status: that of its answers; ``None``: it does not answer until it is closed.
     :ivar headers: those of its answers to a POST.
     :ivar get_status: replaces ``status`` for a GET.
-    :ivar page: the body of its answers to a GET.
-    :ivar gets: the path of each GET.
+    :ivar page: the body of its answers to a GET, and to a POST without a body.
+    :ivar gets: the path of each GET, and ``paths`` that of each POST.
     :ivar url: for a file of receivers.
     """
 
@@ -29,6 +29,7 @@ class Webhook:
         self.get_status: int | None = None
         self.page = b"OK"
         self.gets: list[str] = []
+        self.paths: list[str] = []
         self.posts: list[dict[str, Any]] = []
         self._changed, self._closed = threading.Condition(), threading.Event()
         webhook = self
@@ -40,6 +41,7 @@ class Webhook:
                 post, status = json.loads(body) if is_json else {}, webhook.status
                 with webhook._changed:
                     webhook.posts.append(post)
+                    webhook.paths.append(self.path)
                     webhook._changed.notify_all()
                 if status is None:
                     webhook._closed.wait()
@@ -48,7 +50,7 @@ class Webhook:
                     for name, value in webhook.headers.items():
                         self.send_header(name, value)
                     self.end_headers()
-                    self.wfile.write(self.path.encode())
+                    self.wfile.write(self.path.encode() if body else webhook.page)
 
             def do_GET(self) -> None:
                 webhook.gets.append(self.path)

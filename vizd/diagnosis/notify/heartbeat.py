@@ -7,7 +7,6 @@ import encodings.idna  # noqa: F401 -- imported at the first request otherwise, 
 import logging
 import ssl
 from collections.abc import Callable
-from http import HTTPStatus
 from typing import Any, Literal
 
 import httpx
@@ -41,8 +40,8 @@ _REFUSALS = {
     b"OK (rate limited)": "the monitor has ignored it, because it gets too many; give each daemon its own URL",
 }
 """Healthchecks answers with these bodies and status 200 if it has not recorded a request."""
-_WRONG_METHOD = (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED)
-"""A monitor that accepts only POST answers a GET with one of these."""
+_METHODS = ("POST", "GET")
+"""In the order in which each heartbeat tries them. A check of Healthchecks can ignore a GET, and still answer 200."""
 
 # These libraries log each URL, so their lines must not reach the daemon's log output.
 logging.getLogger("httpx").propagate = False
@@ -63,8 +62,6 @@ class Heartbeat(Service):
         """:param problem: returns why the daemon can't store, judge or notify, as a clause; ``None`` if it can."""
         self.counts = {"sent": 0, "failed": 0, "withheld": 0}
         self._url = url
-        self._methods = ("GET", "POST")
-        """The one that has worked last comes first."""
         self._problem = problem
         self._reactor = reactor
         self._monotonic = monotonic
@@ -136,26 +133,22 @@ class Heartbeat(Service):
         return reason
 
     def _request_with(self, client: httpx.Client) -> str | None:
-        usual, other = self._methods
+        headers = {"User-Agent": f"norikv-vizd/{__version__}", "Accept-Encoding": "identity"}
+        statuses = []
         try:
             with client:
-                status, reason = self._request_once(client, usual)
-                if status in _WRONG_METHOD:
-                    _, reason = self._request_once(client, other)
-                    if reason is None:
-                        self._methods = (other, usual)
+                for method in _METHODS:
+                    # A redirect is not followed: it may lead to a login page, which answers with 200.
+                    with client.stream(method, self._url, headers=headers, timeout=_TIMEOUT_S) as answer:
+                        if answer.is_success:
+                            return _REFUSALS.get(_start_of(answer).strip())
+                        statuses.append(answer.status_code)
         except Exception as error:
             return describe_connection_error(error)
-        return reason
-
-    def _request_once(self, client: httpx.Client, method: str) -> tuple[int, str | None]:
-        """Return the status of the answer, and why it is a failure; or ``None``."""
-        headers = {"User-Agent": f"norikv-vizd/{__version__}", "Accept-Encoding": "identity"}
-        with client.stream(method, self._url, headers=headers, timeout=_TIMEOUT_S) as answer:
-            # A redirect is not followed: it may lead to a login page, which answers with 200.
-            if answer.is_success:
-                return answer.status_code, _REFUSALS.get(_start_of(answer).strip())
-            return answer.status_code, f"it answered with HTTP status {answer.status_code}"
+        post_status, get_status = statuses
+        if post_status == get_status:
+            return f"it answered with HTTP status {post_status}"
+        return f"it answered POST with HTTP status {post_status}, and GET with {get_status}"
 
     def _record_answer(self, error: str | None) -> None:
         if error is None:
