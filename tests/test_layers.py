@@ -68,7 +68,7 @@ ALLOWED_PACKAGES = {
                    "diagnosis.findings", "diagnosis.incidents", "stream", "schema", "ingest", "web", "config",
                    "coalescer", "staleness", "folds", "util", "diagnosis.notify.pages"),
     "client": ("wire", "messages", "events", "access.certificates", "util.printable", "util.daemon_id",
-               "util.text_file"),
+               "util.strict_tls", "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
     "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.private_file", "util.set_aside", "util.suspend"),

@@ -9,6 +9,8 @@ import re
 import ssl
 from http import HTTPStatus
 
+from vizd.util.strict_tls import STRICT_ADVICE, STRICT_CODES
+
 __all__ = [
     "GRPC_PORT_ADVICE",
     "VERSION_ADVICE",
@@ -46,16 +48,8 @@ _MAX_REASON_LENGTH = 300
 # OpenSSL's codes for invalid certificates, ``X509_V_ERR_...``.
 _UNKNOWN_ISSUER_CODES = range(18, 22)
 """The certificate is self-signed, or its authority is not trusted."""
-_STRICT_CODES = range(79, 94)
-"""The certificate does not conform to RFC 5280."""
 
 _UNKNOWN_ISSUER_ADVICE = "pass the PEM file of the authority that signed it as ca"
-_STRICT_ADVICE = (
-    "Python requires extensions that this certificate or its authority does not have. Create both again: "
-    "the authority with basicConstraints=critical,CA:TRUE, keyUsage=critical,keyCertSign,cRLSign and "
-    "subjectKeyIdentifier=hash, and the certificate with authorityKeyIdentifier=keyid "
-    "(docs/howto/securing.md has the commands)"
-)
 _NO_TLS_TEXTS = ("wrong version number", "packet length too long", "record layer failure")
 """OpenSSL's errors when the first bytes of a server are not TLS."""
 _HTTP_PORT_TEXTS = ("http1.x server", "Expected SETTINGS frame", "missing selected ALPN")
@@ -245,6 +239,6 @@ def _certificate_error_text(error: ssl.SSLCertVerificationError) -> str:
     reason = f"certificate verify failed: {error.verify_message}"
     if code in _UNKNOWN_ISSUER_CODES:
         return f"{reason}; {_UNKNOWN_ISSUER_ADVICE}"
-    if code in _STRICT_CODES:
-        return f"{reason}; {_STRICT_ADVICE}"
+    if code in STRICT_CODES:
+        return f"{reason}; {STRICT_ADVICE}"
     return reason

@@ -284,6 +284,17 @@ class ReceiverTests(SynchronousTestCase):
         with mock.patch.dict(os.environ, SSL_CERT_FILE=str(authority.path), REQUESTS_CA_BUNDLE=str(authority.path)):
             self.assertEqual([self.attempt(url).error for url in urls], [None, None])
 
+    def test_a_ca_without_key_usage_is_refused_with_the_cause_and_the_remedy(self) -> None:
+        authority = Authority(Path(self.mktemp()).absolute(), has_key_usage=False)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*authority.signed("127.0.0.1"))
+        webhook = Webhook(tls=context)
+        self.addCleanup(webhook.close)
+        with mock.patch.dict(os.environ, REQUESTS_CA_BUNDLE=str(authority.path)):
+            error = self.attempt(f"jsons://127.0.0.1:{webhook.port}/").error
+        self.assertRegex(str(error), r"refused \(CA cert does not include key usage.*Create both again.*keyUsage=")
+        self.assertEqual(webhook.posts, [])
+
     def test_a_wrong_password_is_named(self) -> None:
         attempt = self.attempt(f"mailto://user:{SECRET}@{MailServer(self).address}?from=a@b.example")
         self.assertEqual(attempt.error, "the mail server refused the user or the password with code 535")

@@ -8,6 +8,8 @@ import socket
 import ssl
 from collections.abc import Iterator
 
+from vizd.util.strict_tls import STRICT_ADVICE, STRICT_CODES
+
 __all__ = ["NO_ANSWER", "causes_of", "describe_connection_error"]
 
 NO_ANSWER = "it did not answer in time"
@@ -31,9 +33,7 @@ def describe_connection_error(error: BaseException) -> str:
     """Return the reason as a clause about the server."""
     for cause in causes_of(error):
         if isinstance(cause, ssl.SSLCertVerificationError):
-            if cause.verify_code in _WRONG_HOST:
-                return "its TLS certificate is for another host"
-            return f"its TLS certificate is not trusted ({cause.verify_message})"
+            return _describe_certificate(cause)
         if isinstance(cause, ssl.SSLError):
             return "the TLS handshake failed; check that this port expects TLS"
         if isinstance(cause, socket.gaierror):
@@ -43,3 +43,11 @@ def describe_connection_error(error: BaseException) -> str:
         if isinstance(cause, TimeoutError):
             return NO_ANSWER
     return "the connection failed"
+
+
+def _describe_certificate(error: ssl.SSLCertVerificationError) -> str:
+    if error.verify_code in _WRONG_HOST:
+        return "its TLS certificate is for another host"
+    if error.verify_code in STRICT_CODES:
+        return f"its TLS certificate is refused ({error.verify_message}); {STRICT_ADVICE}"
+    return f"its TLS certificate is not trusted ({error.verify_message})"
