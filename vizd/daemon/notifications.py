@@ -18,7 +18,8 @@ from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.dispatcher import Clocks
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.page_service import PageService
-from vizd.diagnosis.notify.stores import FileStore, Memory, RedisStore
+from vizd.diagnosis.notify.redis_store import RedisStore
+from vizd.diagnosis.notify.stores import FileStore, Memory, MemoryStore, Store
 from vizd.eventlog.deliveries import NotifierRecord, Roster
 from vizd.folds import Folds
 from vizd.monitoring.health import DaemonStatus
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 
 __all__ = ["create_heartbeat", "create_memory", "create_notifier", "create_page_service"]
 
+_INCIDENTS_KEY = "{norikv-vizd}:notifications"
 _PAGES_KEY = "{norikv-vizd}:pages"
 _FOLD_FAILURE_MS = 60_000
 """After an error in a fold, the heartbeat is withheld for this time. An error that keeps recurring thus stops it."""
@@ -81,11 +83,11 @@ def create_notifier(
 
     memory = memory or Memory()
     # What has been sent is remembered where the log is. The problems of one daemon are never shared.
-    store = memory.incidents
+    store: Store = MemoryStore()
     stale_store = memory.staleness
     certificate_store = memory.certificates
     if context.shared is not None:
-        store = RedisStore(context.shared.log.command_connection, memory)
+        store = RedisStore(context.shared.log.command_connection, _INCIDENTS_KEY, memory.origin, memory.incidents)
     elif config.data_dir is not None:
         store = FileStore(config.data_dir / "notifications.json", context.reactor)
         stale_store = FileStore(config.data_dir / "notifications-stale.json", context.reactor)
@@ -114,10 +116,9 @@ def create_page_service(
     """Return the service that keeps the pages for Prometheus. The arguments are those of ``create_notifier``."""
     config = context.config
     memory = memory or Memory()
-    store = memory.pages
+    store: Store = MemoryStore()
     if context.shared is not None:
-        own_memory = Memory(origin=memory.origin, incidents=memory.pages)
-        store = RedisStore(context.shared.log.command_connection, own_memory, _PAGES_KEY)
+        store = RedisStore(context.shared.log.command_connection, _PAGES_KEY, memory.origin, memory.pages)
     elif config.data_dir is not None:
         store = FileStore(config.data_dir / "notifications-prometheus.json", context.reactor)
     return PageService(

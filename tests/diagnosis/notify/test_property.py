@@ -20,7 +20,8 @@ from vizd.diagnosis.notify.attempt import Attempt
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
-from vizd.diagnosis.notify.stores import LEASE_MS, Sender, Store
+from vizd.diagnosis.notify.redis_store import LEASE_MS
+from vizd.diagnosis.notify.stores import Sender, Store
 
 RUNS = round(8 * SEARCH)
 TROUBLE_S = 1_200

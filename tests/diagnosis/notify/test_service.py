@@ -26,6 +26,10 @@ SHORT_WAITS = """
 from vizd.diagnosis.notify import dispatcher, stale_alarm
 dispatcher._CATCH_UP_S, stale_alarm._OPENS_AFTER_MS, stale_alarm._ENDS_AFTER_MS = 0.1, 0, 0
 """
+SHORT_CATCH_UP = """
+from vizd.diagnosis.notify import dispatcher
+dispatcher._CATCH_UP_S = 0.1
+"""
 QUICK_FAILURES = """
 from vizd.diagnosis.deliveries import failures
 from vizd.diagnosis.notify import dispatcher, failure_reporter, heartbeat, transport
@@ -242,6 +246,27 @@ class NotifierTests(SharedCase):
         self.server.ask("FLUSHALL")
         daemon.wait_for("restarting with the current log")
         daemon.wait_until(lambda: "db-2 died." in self.server.ask("HGET", "{norikv-vizd}:notifications", "state"))
+
+    def test_a_second_death_rings_although_redis_returns_to_a_snapshot_with_the_first(self) -> None:
+        self.redis(keeps=False)
+        pager = self.webhook()
+        options = self.options(pager)
+        Path(options[0].partition("=")[2]).write_text(f"goalert://127.0.0.1:{pager.port}/{GOALERT_KEY}")
+        daemon = self.daemon(*options, prelude=SHORT_CATCH_UP)
+        self.kill_node(daemon)
+        daemon.wait_until(lambda: daemon.get("/api/notifications")[1]["notifications"])
+        self.server.ask("SAVE")
+        nodes = [self.client(daemon, node, f"db-{node}") for node in (1, 2)]
+        daemon.wait_for("sent to line 1.*ENDED")
+
+        self.server.kill()
+        nodes[1].close(0)
+        self.server.start()
+        daemon.wait_until(lambda: len(pager.posts) == 3)
+        opened, closed, opened_again = pager.posts
+        self.assertEqual((closed["action"], closed["dedup"]), ("close", opened["dedup"]))
+        self.assertEqual(opened_again["summary"], DIED)
+        self.assertNotEqual(opened_again["dedup"], opened["dedup"])
 
     def test_a_restart_without_the_rule_of_an_incident_ends_it(self) -> None:
         webhook = self.webhook()

@@ -18,7 +18,7 @@ These modules send the messages.
 - ``transport`` takes the messages of the dispatchers, and counts the results.
 - ``recorder`` puts the results into the log, where ``vizd.diagnosis.deliveries`` reads them.
   ``failure_reporter`` tells the other receivers when one fails.
-- ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
+- ``state`` defines what a restart needs, and ``stores`` keeps that in memory or in a file, ``redis_store`` in Redis.
   ``state_v1`` and ``state_v2`` convert the records of earlier releases.
 - ``receivers`` and ``plugins`` send one message with Apprise.
 - ``receivers_file`` reads their URLs. ``receivers_line`` splits a line of it, and ``line_checks`` finds its mistakes.

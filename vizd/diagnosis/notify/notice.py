@@ -91,6 +91,8 @@ class Notice(msgspec.Struct):
     :ivar planned_work: decides whether the silences for nodes cover it.
     :ivar is_silenced: the whole cluster was silenced at the last tick, also if that was before a restart.
     :ivar acknowledgement: that of the newest version of the incident. It stops the reminders.
+    :ivar generation: that of the ``State`` when it was made. A log that has gone back can have an incident again whose
+        alerts are closed. This gives it other keys, because a pager may not ring for one that it knows.
     """
 
     id: str
@@ -121,6 +123,7 @@ class Notice(msgspec.Struct):
     planned_work: PlannedWork = msgspec.field(default_factory=PlannedWork)
     is_silenced: bool = False
     acknowledgement: Acknowledgement | None = None
+    generation: int = 0
 
     @property
     def incident_id(self) -> str:
@@ -152,6 +155,8 @@ class Notice(msgspec.Struct):
         """Return the key of an alert for the newest page, but none of ``taken``. Each daemon makes the same one."""
         # ``ENDED`` is no severity, and has no key of its own. It gets that of the highest severity.
         identity = [cluster_name, self.id, self.from_ms, min(self.level, CRITICAL)]
+        if self.generation:
+            identity.append(self.generation)
         digests = (hashlib.sha256(msgspec.json.encode([*identity, page])).hexdigest() for page in count(self.pages))
         keys = (f"norikv-vizd-{digest[:20]}" for digest in digests)
         return next(key for key in keys if key not in taken)

@@ -98,7 +98,7 @@ class _PageStore(Store):
 
     async def _read_from_sender(self) -> None:
         stored = await self._store.load()
-        # A Redis that has lost its data ends no page. The sender is about to write its copy.
+        # The sender is about to write the first record.
         if not stored:
             return
         try:

@@ -204,6 +204,7 @@ class Schedule:
         """Free the id of an open incident, if an earlier one has ended with it."""
         if incident_id in self._state.ended:
             del self._state.ended[incident_id]
+            self._state.generation += 1
             self._note_change()
         notices = self._state.notices
         earlier = notices.get(incident_id)
@@ -215,7 +216,8 @@ class Schedule:
 
     def _update_notice(self, incident: Incident) -> None:
         is_silenced = self._situation.silenced.is_cluster
-        notice = self._state.notices.setdefault(incident.id, Notice(incident.id, is_silenced=is_silenced))
+        new_notice = Notice(incident.id, is_silenced=is_silenced, generation=self._state.generation)
+        notice = self._state.notices.setdefault(incident.id, new_notice)
         stake_before = notice.stake
         notice.update(incident, self.now_s)
         self._versions[incident.id] = incident

@@ -60,6 +60,7 @@ class State(msgspec.Struct):
     :ivar identities: that of each pager, by its key.
     :ivar severity: that of its receivers; ``None`` in a record of a release up to 2.0.0, which had one for all.
     :ivar others: only in the stored record, which is the state of the highest severity: the states of the others.
+    :ivar generation: how often an id that had ended was open again. See ``Notice.generation``.
     """
 
     format: int = _FORMAT
@@ -71,6 +72,7 @@ class State(msgspec.Struct):
     identities: dict[str, str] = {}
     severity: str | None = None
     others: list[State] = []
+    generation: int = 0
 
     @property
     def informed_keys(self) -> set[str]:

@@ -1,17 +1,15 @@
-"""The places in which the notifier keeps what the receivers have got: memory, a file, or Redis.
+"""The places in which the notifier keeps what the receivers have got: memory, or a file. ``redis_store`` has a third.
 
-A store also decides which daemon sends. Daemons that share a log in Redis take turns with a lease, so that only one of
-them sends at a time. With the other stores, this daemon is always the sender.
+A store also decides which daemon sends. With those of this module, this daemon is always the sender.
 """
 
 import logging
 import secrets
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol
+from typing import NamedTuple
 
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.defer import ensureDeferred
@@ -22,54 +20,12 @@ from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
 
-__all__ = ["LEASE_MS", "FileStore", "Memory", "MemoryStore", "RedisStore", "Sender", "Store", "StoreUnavailable"]
+__all__ = ["Copy", "FileStore", "Memory", "MemoryStore", "Sender", "Store", "StoreUnavailable"]
 
 _log = logging.getLogger("vizd.notify")
 
 _READ_TIMEOUT_S = 3
 """If a file can't be read in this time, messages are sent without it. A repeated message is better than none."""
-LEASE_MS = 5_000
-"""Another daemon takes over if the sender has not reached Redis for this time."""
-_FAILING_ELSEWHERE = -1
-"""The result of ``_ACQUIRE`` if another daemon sends, and none of its receivers works."""
-_KEY = "{norikv-vizd}:notifications"
-"""A hash with these fields:
-
-- ``sender``: the origin of the daemon that has the lease, and ``until``: when that ends, in ms by the clock of Redis.
-- ``term``: the number of changes of the sender.
-- ``failing``: 1 if none of the receivers of the sender works.
-- ``state``: what was saved last.
-"""
-_ACQUIRE = """
--- KEYS notifications; ARGV origin, lease in ms, 1 if all receivers fail.
--- Return the term, from 1 on. If another daemon has the lease, return 0, or -1 if all its receivers fail.
-local time = redis.call('TIME')
-local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
-local origin = ARGV[1]
-local lease_ms = tonumber(ARGV[2])
-local sender, held_until, failing = unpack(redis.call('HMGET', KEYS[1], 'sender', 'until', 'failing'))
-if sender ~= origin then
-  local left_ms = tonumber(held_until or '0') - now
-  -- More than a whole lease is left if the clock has gone back. Such a lease does not count.
-  if left_ms > 0 and left_ms <= lease_ms then
-    if failing == '1' then return -1 end
-    return 0
-  end
-  redis.call('HINCRBY', KEYS[1], 'term', 1)
-  -- The new sender has not loaded the state yet, so it does not know whether the receivers fail.
-  failing = failing or '0'
-else
-  failing = ARGV[3]
-end
-local until_ms = string.format('%.0f', now + lease_ms)
-redis.call('HSET', KEYS[1], 'sender', origin, 'until', until_ms, 'failing', failing)
-return tonumber(redis.call('HGET', KEYS[1], 'term'))
-"""
-_SET = """
--- KEYS notifications; ARGV origin, field, value. Set the field if this daemon is the sender.
-if redis.call('HGET', KEYS[1], 'sender') == ARGV[1] then redis.call('HSET', KEYS[1], ARGV[2], ARGV[3]) end
-return 'ok'
-"""
 
 
 class StoreUnavailable(Exception):
@@ -130,9 +86,20 @@ class MemoryStore(Store):
         self._state = state
 
 
+@dataclass(slots=True)
+class Copy:
+    """The newest state of a record in Redis that this process has read or written.
+
+    :ivar revision: a later state has a higher one.
+    """
+
+    state: bytes = b""
+    revision: int = 0
+
+
 @dataclass(frozen=True, slots=True)
 class Memory:
-    """What a process keeps when its daemon is replaced because Redis has lost the log.
+    """What a process keeps when its daemon is replaced because Redis has lost the log, or its newest part.
 
     :ivar origin: identifies this process as the holder of the lease, so that its next daemon keeps the lease.
     :ivar incidents: what was sent about the incidents of the log.
@@ -142,10 +109,10 @@ class Memory:
     """
 
     origin: str = field(default_factory=lambda: secrets.token_hex(8))
-    incidents: Store = field(default_factory=MemoryStore)
+    incidents: Copy = field(default_factory=Copy)
     staleness: Store = field(default_factory=MemoryStore)
     certificates: Store = field(default_factory=MemoryStore)
-    pages: Store = field(default_factory=MemoryStore)
+    pages: Copy = field(default_factory=Copy)
 
 
 class FileStore(Store):
@@ -222,63 +189,3 @@ class FileStore(Store):
         replace_private_file(first, state)
         for path in others:
             path.unlink(missing_ok=True)
-
-
-class _Connection(Protocol):
-    """The part of ``RedisConnection`` that is used here. Only a daemon with Redis imports that class."""
-
-    async def call(self, *command: str | bytes | int) -> Any: ...
-
-    async def run_script(self, script: str, keys: list[str], arguments: list[str | bytes | int]) -> Any: ...
-
-
-class RedisStore(Store):
-    """A hash beside the shared log. The daemon that has its lease sends."""
-
-    is_shared = True
-
-    def __init__(self, connection: Callable[[], _Connection], memory: Memory, key: str = _KEY) -> None:
-        """
-        :param connection: returns the connection of the log, and raises an error while there is none.
-        :param memory: has a copy of the state while this daemon sends, for the case that Redis restarts empty.
-        :param key: that of the hash.
-        """
-        self._key = key
-        self._copy = memory.incidents
-        self._connection = connection
-        self._origin = memory.origin
-
-    async def acquire(self, *, is_failing: bool) -> Sender:
-        with self._redis() as redis:
-            result = int(await redis.run_script(_ACQUIRE, [self._key], [self._origin, LEASE_MS, int(is_failing)]))
-        if result > 0:
-            return Sender(term=result, is_failing=is_failing)
-        # Another daemon sends, so the copy is out of date from now on.
-        await self._copy.save(b"")
-        return Sender(term=None, is_failing=result == _FAILING_ELSEWHERE)
-
-    async def load(self) -> bytes:
-        with self._redis() as redis:
-            state: bytes | None = await redis.call("HGET", self._key, "state")
-        if not state:
-            state = await self._copy.load()
-        await self._copy.save(state)
-        return state
-
-    async def save(self, state: bytes) -> None:
-        await self._copy.save(state)
-        with self._redis() as redis:
-            await redis.run_script(_SET, [self._key], [self._origin, "state", state])
-
-    async def release(self) -> None:
-        with self._redis() as redis:
-            await redis.run_script(_SET, [self._key], [self._origin, "until", 0])
-
-    @contextmanager
-    def _redis(self) -> Iterator[_Connection]:
-        """Yield the connection for one command, and convert its errors to ``StoreUnavailable``."""
-        try:
-            yield self._connection()
-        except Exception as error:
-            # ``RedisError`` can't be named here, because its module loads the library for Redis.
-            raise StoreUnavailable(str(error)) from error

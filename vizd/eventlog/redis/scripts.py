@@ -9,7 +9,7 @@ with a list whose first item is ``ok``, or says what is wrong; ``epoch`` means t
     {norikv-vizd}:keyframes        epoch seq events end -> the state at this position
     {norikv-vizd}:folds            the same -> the other parts of the newest keyframes
     {norikv-vizd}:daemon:<origin>  the number of the last window that this daemon has appended; it expires
-    {norikv-vizd}:notifications    the daemon that sends them, and what was sent: ``vizd/diagnosis/notify/stores.py``
+    {norikv-vizd}:notifications    their sender, and what was sent: ``vizd/diagnosis/notify/redis_store.py``
     {norikv-vizd}:pages            the same for the pages in ``/metrics``: ``vizd/diagnosis/notify/page_service.py``
     {norikv-vizd}:addresses        host name of --watch -> its last IP addresses, separated by spaces
     {norikv-vizd}:cluster          the first --cluster-name that a daemon of this database has had
