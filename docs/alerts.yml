@@ -8,13 +8,17 @@ groups:
     interval: 5s
     rules:
       # The daemon has decided to page, so this rule does not wait. Daemons that share a log raise one alert.
-      # The alert keeps itself until a daemon that has had the page answers without it, or none has answered for an hour.
+      # The alert keeps itself until a daemon with the page's log answers without it, or none has had it for an hour.
+      # A stale daemon does not count, because it may never have read the page.
       - alert: NorikvVizdPage
         expr: >-
           max by (job, cluster, incident, page, severity) (norikv_vizd_page_info)
           or max by (job, cluster, incident, page, severity) (ALERTS{alertname="NorikvVizdPage"})
           and on (job, page) last_over_time(norikv_vizd_page_info[1h])
-          unless on (job, page) (last_over_time(norikv_vizd_page_info[1h]) and on (job, instance) norikv_vizd_pages_open)
+          unless on (job, page) (
+            last_over_time(norikv_vizd_page_info[1h])
+            and on (job, log) (norikv_vizd_pages_open unless on (job, instance) norikv_vizd_stale == 1)
+          )
         annotations:
           title: &title '{{ with printf "last_over_time(norikv_vizd_page_info{page=%q}[1h])" $labels.page | query }}{{ first . | label "title" }}{{ end }}'
           description: '{{ with printf "last_over_time(norikv_vizd_page_info{page=%q}[1h])" $labels.page | query }}{{ first . | label "description" }}{{ end }}'

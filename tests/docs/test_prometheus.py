@@ -77,7 +77,7 @@ class Alerts(SynchronousTestCase):
             self.assertRegex(body, r"severity: (critical|warning|info)\b|max by \([^)]*severity\)")
 
     def test_the_scrape_job_keeps_our_labels_and_none_of_them_replaces_job_or_instance(self) -> None:
-        example, _route = re.findall(r"```yaml\n(.*?)```", (DOCS / "howto/alerts.md").read_text(), re.DOTALL)
+        example, *_ = re.findall(r"```yaml\n(.*?)```", (DOCS / "howto/alerts.md").read_text(), re.DOTALL)
         [job] = yaml.safe_load(example)["scrape_configs"]
         self.assertIs(job.get("honor_labels"), True)
         labels = {label for metric in METRICS for label in metric.labels}

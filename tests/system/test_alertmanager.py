@@ -5,12 +5,15 @@ import re
 import signal
 import subprocess
 import time
+from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from urllib.parse import urlencode
 from urllib.request import urlopen
 
 import yaml
+from prometheus_client import generate_latest
 
 from tests.support.durations import record_duration
 from tests.support.paths import ROOT
@@ -23,7 +26,16 @@ from tests.support.programs import program
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.web.scrape import Scrape
 from tests.support.web.webhook import Webhook
+from vizd.diagnosis.notify.pages import Page
+from vizd.monitoring.page_metrics import page_metrics
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
+
+RULE_OF_3_1 = """
+max by (job, cluster, incident, page, severity) (norikv_vizd_page_info)
+or max by (job, cluster, incident, page, severity) (ALERTS{alertname="Copy"})
+and on (job, page) last_over_time(norikv_vizd_page_info[1h])
+unless on (job, page) (last_over_time(norikv_vizd_page_info[1h]) and on (job, instance) norikv_vizd_pages_open)
+"""
 
 
 def get(port: int, target: str) -> str:
@@ -39,6 +51,12 @@ def pages_of(daemon: Daemon) -> list[dict[str, str]] | None:
     return [dict(labels) for name, labels in scrape.series if name == "norikv_vizd_page_info"]
 
 
+def series_of(prometheus_port: int, expression: str) -> list[dict[str, str]]:
+    """Return the labels of each series in the result of a query."""
+    answer = json.loads(get(prometheus_port, f"/api/v1/query?{urlencode({'query': expression})}"))
+    return [each["metric"] for each in answer["data"]["result"]]
+
+
 def election(leader: int, shard: int, term: int) -> VizEvent:
     return VizEvent(raft=RaftEvt(shard=shard, term=term, leader_elected=RaftEvt.LeaderElected(node=leader)))
 
@@ -49,9 +67,9 @@ class PagesCase(SharedCase):
         self.addCleanup(daemon.kill)
         return daemon
 
-    def connect(self, daemon: Daemon) -> dict[int, Publisher]:
+    def connect(self, daemon: Daemon, suffix: str = "") -> dict[int, Publisher]:
         """Connect three nodes with one shard, which the first has led last."""
-        nodes = {node: self.publisher(daemon, node, f"db-{node}") for node in (3, 2, 1)}
+        nodes = {node: self.publisher(daemon, node, f"db-{node}{suffix}") for node in (3, 2, 1)}
         for term, (node, publisher) in enumerate(nodes.items(), start=1):
             publisher.send([election(node, shard=0, term=term)])
             publisher.wait_stored()
@@ -100,7 +118,7 @@ class AlertmanagerTests(PagesCase):
         self.place = Path(self.mktemp()).absolute()
         self.place.mkdir()
         examples = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/howto/alerts.md").read_text(), re.DOTALL)
-        self.scraping, self.routing = map(yaml.safe_load, examples)
+        self.scraping, self.routing, self.relabeling = map(yaml.safe_load, examples)
         self.pager = Webhook()
         self.addCleanup(self.pager.close)
 
@@ -177,9 +195,7 @@ class AlertmanagerTests(PagesCase):
         self.assertIn("db-2 and db-3 died", annotations["title"])
         self.assertIn("no writes", annotations["description"])
 
-        def query(expression: str) -> list[dict[str, str]]:
-            answer = json.loads(get(prometheus_port, f"/api/v1/query?{urlencode({'query': expression})}"))
-            return [each["metric"] for each in answer["data"]["result"]]
+        query = partial(series_of, prometheus_port)
 
         # The scrape that has the silenced death has no page, so the rule has nothing to fire on.
         instance = f'instance="127.0.0.1:{planned.http_port}"'
@@ -187,3 +203,74 @@ class AlertmanagerTests(PagesCase):
         self.assertEqual([each["cluster"] for each in query("norikv_vizd_page_info")], ["prod-eu"])
         self.assertEqual([each["cluster"] for each in query('ALERTS{alertname="NorikvVizdPage"}')], ["prod-eu"])
         self.assertEqual(len(self.pager.posts), 1)
+
+    def start_quick_prometheus(self, ports: list[int], **job_options: Any) -> int:
+        """Start one that scrapes and evaluates often. Its alert ``Copy`` is a user's copy of the rule of 3.1.0."""
+        [pages, _] = yaml.safe_load((ROOT / "docs/alerts.yml").read_text())["groups"]
+        rules = [*pages["rules"], {"alert": "Copy", "expr": RULE_OF_3_1}]
+        path = self.place / "rules.yml"
+        path.write_text(yaml.safe_dump({"groups": [pages | {"interval": "250ms", "rules": rules}]}))
+        [job] = self.scraping["scrape_configs"]
+        del job["authorization"]
+        targets = [f"127.0.0.1:{port}" for port in ports]
+        job |= {"scrape_interval": "1s", "static_configs": [{"targets": targets}], **job_options}
+        config = {"scrape_configs": [job], "rule_files": [str(path)]}
+        return self.serve("prometheus", config, f"--storage.tsdb.path={self.place}/prometheus")
+
+    def test_a_restart_with_a_new_log_keeps_the_alert_and_the_same_log_ends_it_at_another_address(self) -> None:
+        memory_port, first_port, second_port = ports = [reserved_port() for _ in range(3)]
+        query = partial(series_of, self.start_quick_prometheus(ports))
+
+        def firing(name: str) -> set[str]:
+            return {each["cluster"] for each in query(f'ALERTS{{alertname="{name}"}}')}
+
+        in_memory = ("--cluster-name=memory", f"--port={memory_port}")
+        on_disk = ("--cluster-name=disk", f"--data-dir={self.place}/data", "--incident-end-s=1")
+        daemons = [self.alone(*in_memory), self.alone(*on_disk, f"--port={first_port}")]
+        for daemon in daemons:
+            self.kill(daemon, self.connect(daemon), 2)
+        wait_until(lambda: firing("NorikvVizdPage") == firing("Copy") == {"memory", "disk"})
+        for daemon in daemons:
+            daemon.end()
+
+        # The pod that returns has no page left, as if the incident had ended before its first scrape.
+        record = self.place / "data/notifications-prometheus.json"
+        record.write_text(json.dumps(json.loads(record.read_text()) | {"pages": {}}))
+        self.alone(*in_memory)
+        wait_until(lambda: firing("Copy") == {"disk"})
+        self.assertEqual(firing("NorikvVizdPage"), {"memory", "disk"})
+        self.alone(*on_disk, f"--port={second_port}")
+        wait_until(lambda: firing("NorikvVizdPage") == {"memory"})
+
+    def test_the_relabeling_of_the_manual_keeps_all_labels_within_200_bytes(self) -> None:
+        daemon = self.alone("--public-url=https://v.example")
+        self.kill(daemon, self.connect(daemon, suffix="-of-the-east-rack"), 2, 3)
+        sentence = "A sentence about db-12."
+        texts = {
+            "fits": ("x" * 200, "x" * 200),
+            "sentences": (f"{sentence}\n" * 30, "\n".join([sentence] * 8)),
+            "word": ("x" * 201, "x" * 200),
+            "wide": ("\U0001f4be" * 200, "\U0001f4be" * 50),
+        }
+        link = "https://v.example/".ljust(201, "a")
+        pages = {
+            name: Page("x.1", "critical", "", text, text, "node-dead", tuple(range(1_000)), link, at_ms=0)
+            for name, (text, _) in texts.items()
+        }
+        extreme = Webhook()
+        self.addCleanup(extreme.close)
+        extreme.page = generate_latest(SimpleNamespace(collect=lambda: page_metrics(pages, "log")))
+        ports = [daemon.http_port, extreme.port]
+        query = partial(series_of, self.start_quick_prometheus(ports, label_value_length_limit=200, **self.relabeling))
+
+        wait_until(lambda: len(query("norikv_vizd_page_info")) > len(texts), explain=lambda: str(query("up == 0")))
+        scraped = {each["page"]: each for each in query("norikv_vizd_page_info")}
+        for name, (_, expected) in texts.items():
+            self.assertEqual(scraped[name]["description"], expected)
+            self.assertRegex(scraped[name]["nodes"], r"^0, 1, .*\d,$")
+            self.assertNotIn("link", scraped[name])
+        [whole] = pages_of(daemon)
+        short = scraped[whole["page"]]
+        self.assertGreater(len(whole["description"]), 200)
+        self.assertTrue(whole.pop("description").startswith(short["description"]))
+        self.assertEqual({name: short[name] for name in whole}, whole)

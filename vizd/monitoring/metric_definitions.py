@@ -163,13 +163,15 @@ INCIDENT_INFO = _gauge(
 )
 PAGES = _gauge(
     "pages_open",
-    "Series of `norikv_vizd_page_info`. It is missing after a start, until the daemon has read its earlier pages.",
+    "Series of `norikv_vizd_page_info`. It is missing after a start, until the daemon has read its earlier pages."
+    " `log` is that of `norikv_vizd_log_info`.",
+    labels=("log",),
 )
 PAGE_INFO = _gauge(
     "page_info",
-    "Always 1. There is a series for each page of an open incident, after silences; see docs/howto/alerts.md. Its"
-    " labels never change, and those without a value are left out.",
-    labels=("cluster", "incident", "page", "severity", "title", "description", "cause", "nodes", "link"),
+    "Always 1. There is a series for each page of an open incident, after silences; see docs/howto/alerts.md. Only"
+    " its label `log` can change. Labels without a value are left out.",
+    labels=("cluster", "incident", "page", "severity", "title", "description", "cause", "nodes", "link", "log"),
 )
 SILENCE = _gauge("silence_remaining_seconds", "Time until the silence for the whole cluster ends; 0 without one.")
 NODE_SILENCE = _gauge(

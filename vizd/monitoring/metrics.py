@@ -78,7 +78,7 @@ class DaemonCollector(Collector):
         yield single_series(defined.STALE, self.status.present.stale is not None)
         cluster = ClusterCollector(self.status.log, self.folds, self.status.present, self.tally)
         yield from cluster.collect()
-        yield from page_metrics(self.pages())
+        yield from page_metrics(self.pages(), log=self.status.log.epoch.hex())
         yield from cluster.silence_metrics()
         yield series_by_labels(defined.NOTIFICATIONS, self.notifications)
         yield series_by_label(defined.HEARTBEATS, self.heartbeats)

@@ -10,15 +10,17 @@ from vizd.monitoring.metric_families import Family, series_by_labels
 __all__ = ["page_metrics"]
 
 
-def page_metrics(pages: Mapping[str, Page] | None) -> Iterator[Family]:
+def page_metrics(pages: Mapping[str, Page] | None, log: str) -> Iterator[Family]:
     """Yield a series for each page, and their number.
 
     :param pages: by the key of their alert; ``None`` if the daemon does not know them yet. There is no series then.
+    :param log: the epoch of the present log, also for a page from an earlier one. Only a daemon of this log can end
+        the alert, because any other does not know what has become of the incident.
     """
-    yield series_by_labels(defined.PAGES, {} if pages is None else {(): len(pages)})
+    yield series_by_labels(defined.PAGES, {} if pages is None else {(log,): len(pages)})
     info = series_by_labels(defined.PAGE_INFO, {})
     for alert, page in (pages or {}).items():
-        info.add_sample(defined.PAGE_INFO.name, _labels_of(alert, page), 1)
+        info.add_sample(defined.PAGE_INFO.name, _labels_of(alert, page) | {"log": log}, 1)
     yield info
 
 

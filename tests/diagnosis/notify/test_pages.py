@@ -165,11 +165,11 @@ class PagesTests(SynchronousTestCase):
         self.assertEqual(("0" in pages.by_alert, len(pages.by_alert)), (False, MAX_PAGES))
 
     def test_labels_have_no_control_characters_and_empty_ones_are_left_out(self) -> None:
-        _, info = page_metrics({"norikv-vizd-1f": some_page(title="a\x1b[2J", description="b\u202e\nc")})
+        _, info = page_metrics({"norikv-vizd-1f": some_page(title="a\x1b[2J", description="b\u202e\nc")}, "e")
         [sample] = info.samples
-        self.assertEqual(sample.labels, {"page": "1f", "title": "a\\x1b[2J", "description": "b\\u202e\nc"})
+        self.assertEqual(sample.labels, {"page": "1f", "title": "a\\x1b[2J", "description": "b\\u202e\nc", "log": "e"})
 
     def test_unknown_pages_are_not_reported_as_none(self) -> None:
-        self.assertEqual([family.samples for family in page_metrics(None)], [[], []])
-        count, _ = page_metrics({})
+        self.assertEqual([family.samples for family in page_metrics(None, "e")], [[], []])
+        count, _ = page_metrics({}, "e")
         self.assertEqual([sample.value for sample in count.samples], [0])
