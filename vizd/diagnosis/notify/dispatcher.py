@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
-from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
+from twisted.internet.defer import CancelledError, Deferred, DeferredList, DeferredLock, ensureDeferred
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.interfaces import IReactorTime
 from twisted.logger import Logger
@@ -242,8 +242,20 @@ class Dispatcher[R: Subscriber]:
             self._transport.report_dropped(receiver, dropped_ids)
         message = schedule.take(receiver.key)
         if message is not None:
-            self._deliveries[receiver.key] = _start(self._deliver(term, receiver, message))
+            delivery = self._deliver(term, receiver, message)
+            self._deliveries[receiver.key] = self._start_delivery(delivery, receiver, message)
         self._recorder.record_holds(receiver, schedule.find_holds(receiver.key))
+
+    def _start_delivery(self, delivery: Coroutine[Any, Any, None], receiver: R, message: Message) -> Deferred[None]:
+        """Start a delivery. If ``stop`` cancels it, the message still gets its item in the history."""
+
+        async def deliver() -> None:
+            try:
+                await delivery
+            except CancelledError:
+                self._recorder.record_interruption(receiver, message)
+
+        return _start(deliver())
 
     def _report_failures(self, reporter: FailureReporter, term: _Term, situation: Situation) -> None:
         """Start to send what is due about failing receivers."""
@@ -255,7 +267,9 @@ class Dispatcher[R: Subscriber]:
         for receiver in self._receivers:
             due = None if self._is_sending_to(receiver.key) else reporter.take(receiver, now_s, situation)
             if due is not None:
-                self._reports.append(_start(self._deliver_report(reporter, receiver, *due)))
+                message, reported = due
+                delivery = self._deliver_report(reporter, receiver, message, reported)
+                self._reports.append(self._start_delivery(delivery, receiver, message))
 
     async def _deliver_report(
         self, reporter: FailureReporter, receiver: R, message: Message, reported: Reported
@@ -348,6 +362,8 @@ class Dispatcher[R: Subscriber]:
     async def _attempt(self, receiver: R, message: Message) -> Attempt:
         try:
             return await self._transport.send(receiver, message)
+        except CancelledError:
+            raise
         except Exception:
             # The caller needs a result. Until it has one, the receiver gets no further message.
             _logger.failure("a notification has failed")
@@ -392,8 +408,11 @@ class Dispatcher[R: Subscriber]:
     async def stop(self) -> None:
         """Store what has been sent, and let another daemon send. Answers are awaited only for ``_STOP_S``."""
         self._is_stopped = True
-        await self._wait_for(DeferredList([*self._deliveries.values(), *self._reports]), _STOP_S)
+        deliveries = [*self._deliveries.values(), *self._reports]
+        await self._wait_for(DeferredList(deliveries), _STOP_S)
         await self._wait_for(_start(self._hand_over()), _HAND_OVER_S)
+        for unanswered in deliveries:
+            unanswered.cancel()
 
     async def _hand_over(self) -> None:
         await self._save()

@@ -16,6 +16,8 @@ __all__ = ["Offer", "Recorder", "Result"]
 type Offer = Callable[[NotifierRecord], bool]
 """Queues a record for the next window of the log. It returns false if too many wait already."""
 
+_INTERRUPTED = "the daemon stopped before it got an answer, so the message may have arrived"
+
 
 class Result(NamedTuple):
     """What has become of one request.
@@ -62,6 +64,19 @@ class Recorder:
             reason=reason or message.remark,
             failing_ms=failing_ms,
             reported=reported,
+            is_copy=message.is_copy,
+        )
+        self._store(delivery)
+
+    def record_interruption(self, receiver: Addressee, message: Message) -> None:
+        """Record a request whose answer the daemon does not wait for. That does not count against the receiver."""
+        delivery = Delivery(
+            at_ms=self._wall_ms(),
+            key=receiver.key,
+            receiver=str(receiver),
+            subjects=message.subjects,
+            result=FAILED,
+            reason=_INTERRUPTED,
             is_copy=message.is_copy,
         )
         self._store(delivery)
