@@ -169,7 +169,7 @@ groups:
       # Another daemon with the same log can take over, so its messages count too.
       - alert: NorikvVizdNotificationsFail
         expr: >-
-          sum by (job, instance, line, service) (increase(norikv_vizd_notifications_total{result="failed"}[3m])) > 0
+          sum by (job, instance, line, service, receiver) (increase(norikv_vizd_notifications_total{result="failed"}[3m])) > 0
           unless on (job, instance, line) increase(norikv_vizd_notifications_total{result="sent"}[3m]) > 0
           unless on (job, instance, line) (
             increase(norikv_vizd_notifications_total{result="failed"}[3m])
@@ -177,7 +177,7 @@ groups:
             and on (job, log, line, service) increase(norikv_vizd_notifications_total{result="sent"}[3m])
             * on (job, instance) group_left (log) topk by (job, instance) (1, last_over_time(norikv_vizd_log_info[11m])) > 0
           )
-          or sum by (job, instance, line, service) (increase(norikv_vizd_notifications_total{result="failed"}[11m])) > 0
+          or sum by (job, instance, line, service, receiver) (increase(norikv_vizd_notifications_total{result="failed"}[11m])) > 0
           unless on (job, instance, line) increase(norikv_vizd_notifications_total{result="sent"}[11m]) > 0
           unless on (job, instance, line) (
             increase(norikv_vizd_notifications_total{result="failed"}[11m])
@@ -188,7 +188,7 @@ groups:
         for: 4m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} can't send to line {{ $labels.line }} of --notify-file ({{ $labels.service }})"
+          summary: "{{ $labels.instance }} can't send to {{ with $labels.receiver }}{{ . }} in {{ end }}line {{ $labels.line }} of --notify-file ({{ $labels.service }})"
           description: This receiver has not got a message about an incident. Look at the cluster now. The log output of the daemon has the reason.
           runbook: docs/howto/alerts.md#norikvvizdnotificationsfail
 

@@ -32,6 +32,14 @@ class ReceiversFileTests(SynchronousTestCase):
     def test_a_file_whose_comment_changes_each_second_is_applied(self) -> None:
         self.assertEqual(self.counts_after(*(f"# at {second}\n{ONE}{TWO}" for second in range(5))), [1, 1, 1, 2, 2])
 
+    def test_a_change_after_a_number_sign_in_a_name_is_applied(self) -> None:
+        self.path.write_text(f'"Slack #ops" = {ONE}')
+        file = ReceiversFile(self.path, "", 0)
+        self.path.write_text(f'"Slack #dev" = {ONE}')
+        file.reload()
+        file.reload()
+        self.assertEqual(list(map(str, file.receivers)), ["Slack #dev"])
+
     def test_a_file_that_is_being_written_is_not(self) -> None:
         whole = f"{ONE}{TWO}# a long comment"
         self.assertEqual(self.counts_after(*(whole[:-cut] for cut in range(8, 0, -1))), [1] * 8)

@@ -174,6 +174,52 @@ tests:
       - {expr: 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})', eval_time: 2m15s, exp_samples: []}
 
   - interval: 15s
+    name: only a daemon that has the log of a page, and is not stale, ends its alert within the hour
+    input_series:
+      # It restarts with a new log.
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", log="old", page="memory"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a", log="old"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a", log="new"}', values: _x8 0x280}
+      # It returns at another address.
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="b", log="disk", page="moved"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="b", log="disk"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="c", log="disk"}', values: _x16 0x270}
+      # Redis loses its data, and the daemon keeps the page for an hour.
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="d", log="lost", page="redis"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="d", log="empty", page="redis"}', values: _x8 1x239 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="d", log="lost"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="d", log="empty"}', values: _x8 1x239 0x40}
+      # It dies, and the other daemon of its log has not reached Redis since before the page.
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="e", log="shared", page="unread"}', values: 1x7 stale}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="f", log="shared"}', values: 0x290}
+      - {series: 'norikv_vizd_stale{job="norikv-vizd", instance="f"}', values: 1x290}
+    promql_expr_test:
+      - expr: &pages 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})'
+        eval_time: 3m
+        exp_samples:
+          - &memory {labels: '{page="memory"}', value: 1}
+          - {labels: '{page="moved"}', value: 1}
+          - &redis {labels: '{page="redis"}', value: 1}
+          - &unread {labels: '{page="unread"}', value: 1}
+      - {expr: *pages, eval_time: 5m, exp_samples: [*memory, *redis, *unread]}
+      - {expr: *pages, eval_time: 1h1m, exp_samples: [*memory, *redis, *unread]}
+      - {expr: *pages, eval_time: 1h3m, exp_samples: []}
+
+  - interval: 15s
+    name: the alert about a failing receiver has its name
+    input_series:
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", receiver="Team chat", result="failed"}', values: 0+1x30}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: NorikvVizdNotificationsFail
+        exp_alerts:
+          - exp_labels: {job: norikv-vizd, instance: a, line: "1", service: Slack, receiver: Team chat, severity: critical}
+            exp_annotations:
+              summary: a can't send to Team chat in line 1 of --notify-file (Slack)
+              description: This receiver has not got a message about an incident. Look at the cluster now. The log output of the daemon has the reason.
+              runbook: docs/howto/alerts.md#norikvvizdnotificationsfail
+
+  - interval: 15s
     name: a target that leaves the discovery raises an alert
     input_series:
       - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x20 stale}

@@ -70,7 +70,7 @@ class CollectorTests(SynchronousTestCase):
         )
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
-        sent = {("1", "Slack", "sent"): 1}
+        sent = {("1", "Slack", "sent", "Team chat"): 1}
         page = Page("x.1", "critical", "prod", "2 died.", "Start it.", "node-dead", (2,), "https://v.example", at_ms=0)
         pages = {"norikv-vizd-1f": page}
         collector = DaemonCollector(

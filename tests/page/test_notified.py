@@ -14,7 +14,7 @@ class NotifiedTests(PageTestCase):
         for webhook in webhooks:
             self.addCleanup(webhook.close)
         path = Path(self.mktemp()).absolute()
-        path.write_text("\n".join(webhook.url for webhook in webhooks))
+        path.write_text(f'"<b>Pager</b>" = {webhooks[0].url}\n{webhooks[1].url}')
         return super().start_daemon(f"--notify-file={path}", f"--data-dir={path}.data")
 
     def test_it_names_who_was_paged_and_who_was_not_reached(self) -> None:
@@ -25,5 +25,5 @@ class NotifiedTests(PageTestCase):
         self.daemon.wait_for("could not send to line 2")
         page = self.open()
         page.wait_for("the line is shown", lambda: "Not reached" in page.text(".notified"))
-        expected = r"^Paged line 1 \(JSON\) at \d\d:\d\d:\d\d\. Not reached: line 2 \(JSON\)\."
+        expected = r"^Paged <b>Pager</b> at \d\d:\d\d:\d\d\. Not reached: line 2 \(JSON\)\."
         self.assertRegex(page.text(".notified"), expected)

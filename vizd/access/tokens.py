@@ -25,6 +25,7 @@ from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.reloader import Reloadable, Stamp
+from vizd.util.shown_names import MIN_TOKEN_CHARS
 from vizd.util.text_file import AccessDenied, content_lines, decode_text, describe_read_error, read_start
 
 __all__ = ["FailedTokens", "TokenFile", "TokenLine", "header_digest"]
@@ -36,8 +37,6 @@ MAX_FILE_BYTES = 64 * 1024
 """256 bytes for each of ``MAX_TOKENS``."""
 MAX_TOKENS = 256
 """One for each person or team. Each received token is compared with all of them, which takes a few microseconds."""
-MIN_TOKEN_CHARS = 22
-"""A token with fewer characters has less than 128 bits."""
 REVOKE_AFTER_S = 2.5
 """A program may take 2 s to write the file, and a removed token has to lose its connections within 5 s."""
 LOG_EVERY_S = 60.0

@@ -8,7 +8,8 @@ from twisted.logger import Logger
 
 from vizd.access.reloader import Reloadable, Stamp
 from vizd.diagnosis.notify.receivers_file import parse_receivers, read_content, read_receivers
-from vizd.util.text_file import content_lines, decode_text
+from vizd.diagnosis.notify.receivers_line import without_comment
+from vizd.util.text_file import decode_text, split_lines
 
 __all__ = ["ReceiversFile"]
 
@@ -134,4 +135,6 @@ class ReceiversFile(Reloadable):
 
 def _urls_of(read: bytes | str) -> str:
     """Return the lines of a content without its comments, or why it could not be read."""
-    return read if isinstance(read, str) else "\n".join(content_lines(decode_text(read))).rstrip()
+    if isinstance(read, str):
+        return read
+    return "\n".join(map(without_comment, split_lines(decode_text(read)))).rstrip()

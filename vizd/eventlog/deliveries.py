@@ -71,9 +71,13 @@ class ListedReceiver(msgspec.Struct, frozen=True):
 
 
 class Roster(msgspec.Struct, frozen=True, tag_field="kind", tag="roster"):
-    """The receivers of the daemon that sends, from this window on."""
+    """The receivers of the daemon that sends, from this window on.
+
+    :ivar salt: a secret of the log, from which the ``receiver_id`` of each key is made; empty: the last one stays.
+    """
 
     receivers: tuple[ListedReceiver, ...]
+    salt: str = ""
 
 
 NotifierRecord = Delivery | Roster

@@ -3,6 +3,7 @@
 ``vizd.messages.fields`` explains the annotations. The archive and incident files store the names of the fields.
 """
 
+import re
 from collections.abc import Sequence
 from typing import Annotated, NotRequired, TypedDict
 
@@ -10,12 +11,26 @@ import msgspec
 
 from vizd.messages.fields import Ms
 
-__all__ = ["FAILED", "HELD", "NOT_RECORDED", "PAGE", "SENT", "Account", "Notification"]
+__all__ = [
+    "FAILED",
+    "HELD",
+    "NOT_RECORDED",
+    "PAGE",
+    "SENT",
+    "Account",
+    "Notification",
+    "is_below_critical",
+    "receiver_identity",
+]
 
 PAGE = "page"
 SENT = "sent"
 FAILED = "failed"
 HELD = "held"
+
+_LABELS = "CRITICAL|WARNING|INFO|ENDED|UNKNOWN"
+_LABEL_OF_TITLE = re.compile(rf"(?:^|: )({_LABELS}): (?!(?:{_LABELS}): )")
+"""Matches the label in the title of a page. The name of the cluster can come before it, and can be such a word."""
 
 
 class Notification(TypedDict):
@@ -24,12 +39,25 @@ class Notification(TypedDict):
     at_ms: Annotated[Ms, "when it was sent, first failed, or was first held back"]
     incident: Annotated[str | None, "the id of the incident; `null` for a message about the daemon"]
     title: Annotated[str, "as in the title of a message"]
-    receiver: Annotated[str, "its line and its service, such as `line 2 (Slack)`"]
+    receiver: Annotated[str, "its name; without one, its line and its service, such as `line 2 (Slack)`"]
+    receiver_id: NotRequired[Annotated[str, "stays the same if its line or its name changes; not in items of 3.1.0"]]
     kind: Annotated[str, "`page`, `reminder`, `better`, `acknowledged`, `end` or `unknown`"]
     result: Annotated[str, "`sent`, `failed` or `held`"]
     reason: Annotated[str | None, "why it has failed, or was held back"]
     attempts: Annotated[int, "the number of requests"]
     part_of: NotRequired[Annotated[str, "only if it differs, as after a merge: the id in `/api/incidents`"]]
+    is_below_critical: NotRequired[Annotated[bool, "only if true: the title has the severity `warning` or `info`"]]
+
+
+def receiver_identity(item: Notification) -> str:
+    """Return what all items of one receiver have in common. For those that 3.1.0 has stored, that is only its line."""
+    return item.get("receiver_id", item["receiver"])
+
+
+def is_below_critical(title: str) -> bool:
+    """Return whether the title of a message has the severity ``warning`` or ``info``. Items store it only there."""
+    label = _LABEL_OF_TITLE.search(title)
+    return label is not None and label[1] in ("WARNING", "INFO")
 
 
 class Account(msgspec.Struct, frozen=True, omit_defaults=True):

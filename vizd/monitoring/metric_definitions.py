@@ -182,8 +182,9 @@ NODE_SILENCE = _gauge(
 NOTIFICATIONS = _counter(
     "notifications",
     "Messages to the receiver in a line of --notify-file. `result` is `sent` once no recipient is left out, `failed`"
-    " for each attempt, or `dropped` for an incident whose end it has not accepted for a day.",
-    labels=("line", "service", "result"),
+    " for each attempt, or `dropped` for an incident whose end it has not accepted for a day. `receiver` is the"
+    " name in the line, if it has one.",
+    labels=("line", "service", "result", "receiver"),
 )
 HEARTBEATS = _counter(
     "heartbeats",

@@ -11,12 +11,13 @@ from pathlib import Path
 __all__ = [
     "AccessDenied",
     "read_pipe",
-    "commented_lines",
     "content_lines",
     "decode_text",
     "describe_read_error",
     "read_limited",
     "read_start",
+    "split_comment",
+    "split_lines",
 ]
 
 _COMMENT = re.compile(r"(?<!\S)#[^\r\n]*")
@@ -112,15 +113,16 @@ def decode_text(content: bytes) -> str:
 
 def content_lines(text: str) -> list[str]:
     """Return each line without its comment, which starts at a ``#`` that begins a word, and without white space."""
-    return [line for line, _ in commented_lines(text)]
+    return [split_comment(line)[0] for line in split_lines(text)]
 
 
-def commented_lines(text: str) -> list[tuple[str, str]]:
-    """Return each line as ``content_lines`` does, and its comment from the ``#`` on, which is empty if it has none."""
-    return [_split_comment(line) for line in _LINE_END.split(text)]
+def split_lines(text: str) -> list[str]:
+    """Return the lines as an editor numbers them, whichever line ends they have."""
+    return _LINE_END.split(text)
 
 
-def _split_comment(line: str) -> tuple[str, str]:
+def split_comment(line: str) -> tuple[str, str]:
+    """Return a line as ``content_lines`` does, and its comment from the ``#`` on, which is empty if it has none."""
     comment = _COMMENT.search(line)
     start = comment.start() if comment else len(line)
     return line[:start].strip(), line[start:]

@@ -6,7 +6,7 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.actions import acknowledge, begin
-from tests.support.folds.paged_cluster import CHAT, ONE_REFUSED, PAGER, REFUSED, PagedCluster
+from tests.support.folds.paged_cluster import CHAT, ONE_REFUSED, PAGER, REFUSED, Named, PagedCluster
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.web.archive_case import HOUR_MS, ArchiveCase
 from tests.support.web.served_log import Served
@@ -71,6 +71,52 @@ class HistoryTests(SynchronousTestCase):
         cluster.lose(3)
         cluster.run(20)
         self.assertEqual(page_cells(answer_about_one(cluster)["notifications"])["pages"], 2)
+
+    def test_receivers_that_have_had_the_same_line_are_counted_by_their_ids(self) -> None:
+        cluster = PagedCluster(PAGER)
+        cluster.lose(2)
+        cluster.run(10)
+        subject = Subject(cluster.one().id, "", "page")
+        cluster.request(Delivery(cluster.now_ms, "another key", "pager", (subject,), "sent"))
+        items = answer_about_one(cluster)["notifications"]
+        self.assertEqual(len({item["receiver_id"] for item in items}), 2)
+        for served in cluster.restarted(), cluster.exported(to_ms=cluster.now_ms):
+            self.assertEqual(served.json(PATH)["notifications"], items)
+        cluster.restart()
+        cluster.run(20)
+        self.assertEqual(answer_about_one(cluster)["notifications"], items)
+
+    def test_an_id_does_not_follow_from_the_url_alone(self) -> None:
+        ids = set()
+        for cluster in PagedCluster(PAGER), PagedCluster(PAGER):
+            cluster.lose(2)
+            cluster.run(10)
+            ids.add(answer_about_one(cluster)["notifications"][0]["receiver_id"])
+        self.assertEqual(len(ids), 2)
+
+    def test_the_items_of_an_earlier_release_get_the_id_of_the_later_ones(self) -> None:
+        cluster = ServedCluster(shards=3)
+        cluster.kill(2)
+        cluster.wait(5)
+        page = Delivery(cluster.now_ms, "key", "pager", (Subject(cluster.one().id, "", "page"),), "sent")
+        cluster.request(Roster(()), page)
+        [stored] = answer_about_one(cluster)["notifications"]
+        self.assertEqual(("receiver_id" in stored, page_cells([stored])["pages"]), (False, 1))
+        cluster.request(Roster((), salt="secret"), Roster(()), page)
+        self.assertEqual(page_cells(answer_about_one(cluster)["notifications"])["pages"], 2)
+
+    def test_a_report_calls_only_a_critical_message_a_page_and_has_a_name_as_text(self) -> None:
+        cluster = PagedCluster(Named("<b>chat</b>"), settings=Settings(severity="warning", cluster_name="INFO"))
+        cluster.partition([2], [3])
+        cluster.run(10)
+        cluster.lose(2)
+        cluster.run(10)
+        items = answer_about_one(cluster)["notifications"]
+        self.assertEqual(
+            [(item["kind"], "is_below_critical" in item) for item in items], [("page", True), ("page", False)]
+        )
+        report = cluster.served().get(f"/api/incidents/{cluster.one().id}/report").body.decode()
+        self.assertRegex(report, "(?s)A message to `<b>chat</b>` was sent.*A page to `<b>chat</b>` was sent")
 
     def test_a_record_makes_no_version_of_an_incident(self) -> None:
         cluster = PagedCluster(PAGER)

@@ -75,6 +75,36 @@ class ReceiverTests(SynchronousTestCase):
         self.assertEqual([each.severity for each in receivers], severities)
         self.assertEqual([each.key for each in receivers], [Receiver(url, 1, "").key for url in urls])
 
+    def test_a_name_is_no_part_of_its_urls(self) -> None:
+        urls = [f"json://a/{number}?+x=alerts-eu1" for number in range(7)]
+        path = self.file(
+            f'"Pager" = {urls[0]}', f'Warning "Slack  #alerts-eu1"={urls[1]} # "b" = c', f'# "Old" = {urls[0]}',
+            f"\u201cAna's a/b=c\u201d info = {urls[2]}, {urls[3]}", f'"\u5f53\u756a" = {urls[4]}',
+            f'"oncall@example.com" = {urls[5]}', f'{urls[6]} # "d" = e',
+        )  # fmt: skip
+        receivers = read_receivers(path)
+        names = ["Pager", "Slack #alerts-eu1", "Ana's a/b=c", "URL 2 of Ana's a/b=c", "\u5f53\u756a"]
+        self.assertEqual(list(map(str, receivers)), [*names, "oncall@example.com", "line 7 (JSON)"])
+        self.assertEqual([each.severity for each in receivers[:3]], [None, "warning", "info"])
+        self.assertEqual([each.key for each in receivers], [Receiver(url, 1, "").key for url in urls])
+
+    def test_a_mistake_in_a_name_is_named(self) -> None:
+        url = f"json://a/{SECRET}"
+        secrets = (url, "hooks.example.com/ab", "ana:pw@host", SECRET, SLACK.rpartition("/")[2], "0f" * 16, "a?key=b")
+        for line, error in (
+            *((f'"{name}" = {url}', "looks like a URL, a token") for name in secrets),
+            (f"Pager = {url}", "a name in double quotes"),
+            (f'warn "Pager" = {url}', "no severity"),
+            (f'" " = {url}', "an empty name"),
+            (f'"{"on call " * 7}" = {url}', "use at most 48"),
+            (f'"a\x1b[2J" = {url}', "control character"),
+            ('"Pager" =', "a name but no URL"),
+            (f'"Pager" {url}', "not before its ="),
+            (f'warning = "Pager" {url}', "not before its ="),
+            (f'"First" = {url}', "the name of line 1"),
+        ):
+            self.assertRegex(self.error('"First" = json://b', line), f"^line 2 has .*{error}")
+
     def test_a_mistake_in_a_severity_is_named(self) -> None:
         url = f"json://a/{SECRET}"
         for line, error in (

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
 from urllib.request import urlopen
 
 from click.testing import CliRunner
@@ -116,6 +117,36 @@ class NotifierTests(SharedCase):
         self.revive_node(second)
         self.assertEqual(good.titles(2), [DIED, ENDED])
 
+    def test_a_message_without_an_answer_at_a_stop_has_an_item_whose_receiver_keeps_its_id(self) -> None:
+        hanging = self.webhook(None)
+        options = self.options(hanging)
+        path = Path(options[0].partition("=")[2])
+        first = self.alone(*options, f"--data-dir={path}.data")
+        self.kill_node(first)
+        hanging.titles(1)
+        self.assertEqual(first.end(), 0)
+        self.assertFalse(first.has_said("Traceback"), first.lines)
+
+        # It still does not answer, so the attempt of this daemon adds nothing to the history.
+        path.write_text(f'"Chat" = {self.webhook().url}\n"Pager #1" = {hanging.url}')
+        second = self.alone(*options, f"--data-dir={path}.data")
+
+        def items() -> list[dict[str, Any]]:
+            return second.get("/api/notifications")[1]["notifications"]
+
+        second.wait_until(lambda: any(item["receiver"] == "Chat" for item in items()))
+        interrupted, sent = items()
+        self.assertEqual((interrupted["title"], interrupted["result"], interrupted["attempts"]), (DIED, "failed", 1))
+        self.assertIn("the daemon stopped before it got an answer", interrupted["reason"])
+        hanging.titles(2)
+        hanging.close()
+        second.wait_until(lambda: items()[0]["receiver"] == "Pager #1")
+        self.assertEqual([item["receiver_id"] for item in items()], [interrupted["receiver_id"], sent["receiver_id"]])
+        with urlopen(f"http://127.0.0.1:{second.http_port}/metrics", timeout=TIMEOUT_S) as answer:
+            scrape = Scrape(answer.read().decode())
+        labels = {"line": "1", "service": "JSON", "receiver": "Chat"}
+        self.assertEqual(scrape.value("notifications_total", **labels, result="sent"), 1)
+
     def with_failing_pagers(self, chat: Webhook) -> list[str]:
         """Return the options for a chat, for pagers that answer 401, 503, nothing and 200, and for a heartbeat."""
         options = self.options(chat)
@@ -193,6 +224,9 @@ class NotifierTests(SharedCase):
         for daemon in sender, without_file:
             self.check_failing_pagers(daemon)
             self.check_history(daemon)
+        histories = [daemon.get("/api/notifications")[1]["notifications"] for daemon in (sender, without_file)]
+        ids, other_ids = ({item["receiver_id"] for item in items} for items in histories)
+        self.assertEqual((len(ids), ids), (5, other_ids))
 
     def test_the_daemon_follows_its_file_and_keeps_the_last_good_one(self) -> None:
         old, new = self.webhook(), self.webhook()

@@ -51,7 +51,7 @@ def notify_test(options: CommonOptions, file: str) -> None:
             has_failed = True
         if output.is_json:
             fields = {"line": receiver.line, "service": receiver.service, "severity": receiver.severity}
-            output.print_json(fields | {"error": error_text})
+            output.print_json(fields | {"name": receiver.given_name, "error": error_text})
         else:
             result = "sent" if error_text is None else f"failed: {error_text}"
             click.echo(f"{receiver}: {result} [severity: {receiver.severity or 'that of --notify-severity'}]")

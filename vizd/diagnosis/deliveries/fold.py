@@ -41,6 +41,7 @@ class _Header(msgspec.Struct, tag="header"):
     periods: list[_Period]
     recorded_from_ms: int | None
     complete_from_ms: int
+    salt: str = ""
 
 
 class _Piece(msgspec.Struct, tag="thread"):
@@ -82,6 +83,7 @@ class Deliveries:
 
     def _set_roster(self, roster: Roster, at_ms: int) -> None:
         self.failures.set_roster(roster)
+        self.history.set_salt(roster.salt)
         if self.recorded_from_ms is None:
             self.recorded_from_ms = at_ms
         lowest = max((receiver.severity for receiver in roster.receivers), key=SEVERITIES.index, default=None)
@@ -192,7 +194,9 @@ class Deliveries:
         """Return the pieces of a keyframe with the current content. Windows can be folded while they are read."""
         told = {listener: dict(each) for listener, each in self.failures.told.items()}
         failures = Failures(self.failures.roster, dict(self.failures.by_key), told)
-        header = _Header(failures, self._periods, self.recorded_from_ms, self.history.complete_from_ms)
+        header = _Header(
+            failures, self._periods, self.recorded_from_ms, self.history.complete_from_ms, self.history.salt
+        )
         return _codec.encode_contents(chain([header], map(_Piece, list(self.history.threads.values()))))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
@@ -208,4 +212,5 @@ class Deliveries:
         self.failures = header.failures
         self._periods = header.periods
         self.recorded_from_ms = header.recorded_from_ms
-        self.history = History((each.thread for each in contents if isinstance(each, _Piece)), header.complete_from_ms)
+        threads = (each.thread for each in contents if isinstance(each, _Piece))
+        self.history = History(threads, header.complete_from_ms, header.salt)

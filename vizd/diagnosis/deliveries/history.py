@@ -1,5 +1,6 @@
 """Lists the messages about each incident. The attempts to send one message are one item."""
 
+import hmac
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
@@ -14,6 +15,8 @@ MAX_PER_INCIDENT = 200
 """Ten messages to each of the 20 receivers. It also holds for the messages about the daemon."""
 MAX_ITEMS = 5_000
 """In all. They are in each keyframe, with about 200 bytes each."""
+_ID_DIGITS = 12
+"""Enough that no two receivers of a log have the same id."""
 
 
 class Row(NamedTuple):
@@ -48,12 +51,31 @@ class History:
 
     :ivar threads: by their ``incident``, the one with the oldest attempt first.
     :ivar complete_from_ms: before this time, items may be missing that no ``omitted`` counts.
+    :ivar salt: see ``Roster``. While it is empty, items have no ``receiver_id``.
     """
 
-    def __init__(self, threads: Iterable[Thread] = (), complete_from_ms: int = 0) -> None:
+    def __init__(self, threads: Iterable[Thread] = (), complete_from_ms: int = 0, salt: str = "") -> None:
         self.threads = {thread.incident: thread for thread in threads}
         self.complete_from_ms = complete_from_ms
+        self.salt = salt
         self._count = sum(len(thread.rows) for thread in self.threads.values())
+
+    def set_salt(self, salt: str) -> None:
+        """Make all ids from this salt, also those of the earlier items, so that no receiver has two."""
+        if not salt or salt == self.salt:
+            return
+        self.salt = salt
+        for thread in list(self.threads.values()):
+            rows = tuple(self._row(row.key, row.item) for row in thread.rows)
+            self.threads[thread.incident] = msgspec.structs.replace(thread, rows=rows)
+
+    def _row(self, key: str, item: Notification) -> Row:
+        """Return the row for an item, which gets the id of its receiver."""
+        if not self.salt:
+            return Row(key, item)
+        # The key is a plain digest of the URL. A viewer who had it could test guesses at a password or a topic.
+        digest = hmac.digest(self.salt.encode(), key.encode(), "sha256")
+        return Row(key, {**item, "receiver_id": digest.hex()[:_ID_DIGITS]})
 
     def add(self, incident_id: str | None, delivery: Delivery, subject: Subject) -> bool:
         """Add an attempt to the thread of an incident. Return whether more has changed than a count of attempts."""
@@ -69,12 +91,12 @@ class History:
             reason=delivery.reason,
             attempts=int(delivery.result != HELD),
         )
-        row = Row(delivery.key, item)
+        row = self._row(delivery.key, item)
         related = [index for index, earlier in enumerate(rows) if _are_related(earlier, row)]
         if delivery.is_copy:
             related = [index for index in related if rows[index].item["kind"] == subject.kind]
         index = related[-1] if related else None
-        continued = None if index is None else _continued(rows[index].item, item, is_copy=delivery.is_copy)
+        continued = None if index is None else _continued(rows[index].item, row.item, is_copy=delivery.is_copy)
         if index is None or continued is None:
             rows.append(row)
         else:

@@ -5,6 +5,7 @@ The log knows who fails and who has been told, so this keeps nothing that a rest
 
 import math
 import re
+import secrets
 from collections.abc import Callable, Sequence
 
 from vizd.diagnosis.deliveries.failures import DueReport, Failure
@@ -16,7 +17,7 @@ from vizd.diagnosis.notify.recorder import Offer, Recorder, Result
 from vizd.diagnosis.notify.schedules import Subscriber
 from vizd.diagnosis.notify.stake import ENDED, level_of
 from vizd.eventlog.deliveries import ListedReceiver, Reported, Roster
-from vizd.messages.notifications import PAGE
+from vizd.messages.notifications import PAGE, is_below_critical
 
 __all__ = ["FailureReporter"]
 
@@ -33,6 +34,8 @@ class FailureReporter:
         self._offer = offer
         self._wall_ms = wall_ms
         self._recorder = Recorder(offer, wall_ms)
+        self._new_salt = secrets.token_hex(16)
+        """For a log that has none yet."""
         self._offered: tuple[Roster | None, float] = (None, 0)
         """The last list that was offered to the log, and when."""
         self._next_s: dict[str, float] = {}
@@ -40,7 +43,7 @@ class FailureReporter:
 
     def announce(self, receivers: Sequence[Subscriber], now_s: float) -> None:
         """Store the receivers in the log if it has other ones."""
-        roster = Roster(tuple(map(self._listed, receivers)))
+        roster = Roster(tuple(map(self._listed, receivers)), salt=self._deliveries.history.salt or self._new_salt)
         offered, offered_s = self._offered
         is_on_its_way = roster == offered and now_s - offered_s < _PAUSE_S
         if roster != self._deliveries.failures.roster and not is_on_its_way:
@@ -77,7 +80,7 @@ class FailureReporter:
 
     def _compose(self, due: DueReport, now_ms: int) -> Message:
         reported = due.reported
-        words = "-".join(re.findall(r"[A-Za-z0-9]+", reported.name))
+        words = "-".join(re.findall(r"[^\W_]+", reported.name))
         notice = Notice(f"receiver.{words}.{reported.since_ms}", severity="warning", from_ms=reported.since_ms)
         if due.failure is not None and not reported.is_over:
             notice.level = level_of("warning")
@@ -98,7 +101,7 @@ def _warning_lines(failure: Failure) -> list[str]:
     lines = [f"The reason: {failure.reason}."]
     missed = failure.missed
     if missed is not None:
-        what = "the page" if missed.kind == PAGE else "a message"
+        what = "the page" if missed.kind == PAGE and not is_below_critical(missed.title) else "a message"
         lines.append(f"It has missed {what} about the incident {missed.incident}: {missed.title}")
     return lines
 

@@ -6,11 +6,13 @@ Each check returns a clause that follows "line 2", or ``None``. No clause quotes
 import re
 from collections.abc import Callable, Sequence
 from typing import Any
+from urllib.parse import unquote
 
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.notify.plugins import load_plugin
 from vizd.diagnosis.notify.receivers import parameter_names
 from vizd.diagnosis.notify.receivers_line import Line
+from vizd.util.shown_names import contains_token, find_name_problem
 
 __all__ = ["check_line"]
 
@@ -26,6 +28,17 @@ _CHANNEL = re.compile(r"#\w")
 """Matches the start of a comment that may be meant as a channel."""
 _CHANNEL_PARAMETERS = ("to", "channel", "channels")
 """The parameters with which a URL can list channels. Most services have only the first."""
+_MAX_NAME_CHARACTERS = 48
+"""So a name has under 200 bytes. It is a label in ``/metrics``, and some installations limit these to that length."""
+_PART_OF_URL = re.compile(r":/|//|\bwww\.|\w\.[a-z]{2,}[/:]\w|\w:\S+@|[?&]\w+=", re.IGNORECASE)
+"""Matches a scheme, a host with a path or a port, a user with a password, or a query."""
+_LONG_KEY = re.compile(r"(?=[a-z]*\d)[a-z\d]{16}", re.IGNORECASE)
+"""Matches the keys of most services, which can be shorter than a token of the daemon."""
+_SHORT_KEY = re.compile(r"(?<![\w#@-])(?=[\w-]*\d)[\w-]{8,}")
+"""Matches a word that is too short for a token, but can be a password or a key. A channel or a user is none."""
+_MISPLACED_NAME = re.compile(r"""["“„«][^"“”«»/]*["“”»][\s:]*[\w+.-]+://""")
+"""Matches a name that is directly before a URL."""
+_NAME_EXAMPLE = 'warning "Team chat" = slack://A/B/C'
 
 
 def check_line(line: Line) -> list[str]:
@@ -44,7 +57,48 @@ def _unknown_tag(line: Line) -> str | None:
     """A mistyped severity must not count as none."""
     if line.tag is None or line.tag in SEVERITIES:
         return None
-    return "has a tag that is no severity; write one of info, warning and critical before the =, or only the URL"
+    return (
+        "has a tag that is no severity; write one of info, warning and critical before the =, and a name in double"
+        f" quotes, as in {_NAME_EXAMPLE}"
+    )
+
+
+def _secret_in_name(line: Line) -> str | None:
+    """Viewers see the name."""
+    if line.name is None:
+        return None
+    urls = unquote(" ".join(line.urls))
+    repeats_key = any(word in urls for word in _SHORT_KEY.findall(line.name))
+    has_token = _LONG_KEY.search(line.name) or contains_token(line.name)
+    if _PART_OF_URL.search(line.name) or has_token or repeats_key:
+        return (
+            "has a name that looks like a URL, a token or a key of its URL, and all viewers would see it; use words,"
+            f" as in {_NAME_EXAMPLE}"
+        )
+    return None
+
+
+def _unusable_name(line: Line) -> str | None:
+    """It has to fit into one line of a message."""
+    if line.name is None:
+        return None
+    if not line.name:
+        return "has an empty name; write one between the quotes, or remove them"
+    return find_name_problem(line.name, _MAX_NAME_CHARACTERS)
+
+
+def _name_without_url(line: Line) -> str | None:
+    """It looks like a heading, but would not hold for the next lines."""
+    if line.name is not None and line.urls == [""]:
+        return f"has a name but no URL; write both in one line, as in {_NAME_EXAMPLE}"
+    return None
+
+
+def _misplaced_name(line: Line) -> str | None:
+    """Apprise would only say that the URL is invalid."""
+    if any(_MISPLACED_NAME.search(url) and load_plugin(url) is None for url in line.urls):
+        return f"has a name that is not before its =; write one name for the line, as in {_NAME_EXAMPLE}"
+    return None
 
 
 def _severity_without_url(line: Line) -> str | None:
@@ -129,6 +183,10 @@ def _link_after_comma(line: Line) -> str | None:
 _Check = Callable[[Line], str | None]
 _ERRORS: Sequence[_Check] = (
     _unknown_tag,
+    _secret_in_name,
+    _unusable_name,
+    _name_without_url,
+    _misplaced_name,
     _severity_without_url,
     _severity_without_equals_sign,
     _further_severity,

@@ -37,6 +37,8 @@ class Receiver:
     :ivar line: its line in the file.
     :ivar place: the same for messages and metrics, such as ``2`` or ``2 of file 1``.
     :ivar service: such as ``Slack``.
+    :ivar given_name: the name in its line; or ``None``.
+    :ivar name: what texts call it: that name, or else its place and its service.
     :ivar warning: why the URL probably does not do what its author wants; or ``None``.
     """
 
@@ -49,6 +51,7 @@ class Receiver:
         *,
         file_number: int = 0,
         severity: str | None = None,
+        given_name: str | None = None,
     ) -> None:
         """
         :param cluster_name: is needed only for ``alert_key_v1``.
@@ -67,7 +70,8 @@ class Receiver:
         self.line = line
         self.place = f"{line} of file {file_number}" if file_number else str(line)
         self.service = str(plugin.service_name)
-        self.name = f"line {self.place} ({self.service})"
+        self.given_name = given_name
+        self.name = given_name or f"line {self.place} ({self.service})"
         self._url = url
         self._cluster_name = cluster_name
         _, _, query = url.partition("?")

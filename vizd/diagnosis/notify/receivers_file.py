@@ -7,9 +7,9 @@ from pathlib import Path
 from vizd.diagnosis.notify.attempt import watch_libraries
 from vizd.diagnosis.notify.line_checks import check_line
 from vizd.diagnosis.notify.receivers import Receiver
-from vizd.diagnosis.notify.receivers_line import split_line
+from vizd.diagnosis.notify.receivers_line import split_line, without_comment
 from vizd.diagnosis.notify.stake import level_of
-from vizd.util.text_file import commented_lines, decode_text, read_limited, read_pipe
+from vizd.util.text_file import decode_text, read_limited, read_pipe, split_lines
 
 __all__ = [
     "join_receivers",
@@ -85,18 +85,23 @@ def parse_receivers(content: bytes, cluster_name: str, file_number: int) -> list
     :raises ValueError: as there.
     """
     receivers: dict[str, Receiver] = {}
-    for number, (text, comment) in enumerate(commented_lines(decode_text(content)), 1):
-        if not text:
+    for number, text in enumerate(split_lines(decode_text(content)), 1):
+        if not without_comment(text):
             continue
-        line = split_line(number, text, comment)
+        line = split_line(number, text)
         warnings = check_line(line)
+        for earlier in receivers.values():
+            if line.name is not None and line.name == earlier.given_name:
+                raise ValueError(f"line {number} has the name of line {earlier.line}; give each line its own")
         for url_number, url in enumerate(line.urls, 1):
-            receiver = Receiver(url, number, cluster_name, warnings, file_number=file_number, severity=line.tag)
+            receiver = Receiver(
+                url, number, cluster_name, warnings, file_number=file_number, severity=line.tag, given_name=line.name
+            )
             if receiver.key in receivers:
                 raise ValueError(f"line {number} repeats line {receivers[receiver.key].line}; remove one of them")
             if len(receivers) == MAX_RECEIVERS:
                 raise ValueError(f"it has more than {MAX_RECEIVERS} URLs; remove some")
-            # The history has only the names, and would count one page to two namesakes twice.
+            # Otherwise a warning would not say which URL of a line fails.
             if any(each.name == receiver.name for each in receivers.values()):
                 receiver.name = f"URL {url_number} of {receiver.name}"
             receivers[receiver.key] = receiver

@@ -1,12 +1,19 @@
-"""Splits a line of ``--notify-file`` into its parts: ``TAG = URL, URL # COMMENT``. ``line_checks`` judges them."""
+"""Splits a line of ``--notify-file`` into ``TAG "NAME" = URL, URL # COMMENT``. ``line_checks`` judges these parts."""
 
 import re
 from typing import NamedTuple
 
 from vizd.diagnosis.notify.plugins import load_plugin
+from vizd.util.text_file import split_comment
 
-__all__ = ["Line", "split_line"]
+__all__ = ["Line", "split_line", "without_comment"]
 
+_QUOTES = '"“”„«»'
+"""Word processors replace the first one by the others."""
+_NAMED = re.compile(
+    rf"(?P<before>[^=/#{_QUOTES}]*)[{_QUOTES}](?P<name>[^{_QUOTES}]*)[{_QUOTES}](?P<after>[^=/#{_QUOTES}]*)=\s*"
+)
+"""Matches a name in quotes, a tag on either side of it, and the ``=``. In the quotes, a ``#`` begins no comment."""
 _TAG = re.compile(r"(?P<tag>[^=/]*)=\s*")
 """Matches a tag and its ``=``. In a URL, the slashes after the scheme come before any ``=``."""
 _BEFORE_NEXT_URL = re.compile(r"([,;][,;\s]*)(?=[\w+.-]*(?::/|//))")
@@ -17,6 +24,7 @@ class Line(NamedTuple):
     """A line that has more than a comment. Each part may be a secret.
 
     :ivar tag: in lower case; ``None`` if it has none.
+    :ivar name: with single spaces between its words; ``None`` if it has none.
     :ivar urls: at least one, although it can be empty or invalid.
     :ivar ending: the commas and semicolons after the last URL.
     :ivar comment: from the ``#`` on; or empty.
@@ -24,18 +32,35 @@ class Line(NamedTuple):
 
     number: int
     tag: str | None
+    name: str | None
     urls: list[str]
     ending: str
     comment: str
 
 
-def split_line(number: int, content: str, comment: str) -> Line:
-    """Return the parts of a line whose comment is already separate."""
-    tagged = _TAG.match(content)
-    tag = tagged["tag"].strip().lower() if tagged else None
-    rest = content[tagged.end() :] if tagged else content
+def without_comment(text: str) -> str:
+    """Return a line without its comment, and without white space at its ends."""
+    named = _NAMED.match(text)
+    start = named.end() if named else 0
+    content, _ = split_comment(text[start:])
+    return (text[:start] + content).strip()
+
+
+def split_line(number: int, text: str) -> Line:
+    """Return the parts of a line that has more than a comment."""
+    tag = None
+    name = None
+    if named := _NAMED.match(text):
+        tag = f"{named['before']} {named['after']}".strip().lower() or None
+        name = " ".join(named["name"].split())
+        rest, comment = split_comment(text[named.end() :])
+    else:
+        rest, comment = split_comment(text)
+        if tagged := _TAG.match(rest):
+            tag = tagged["tag"].strip().lower()
+            rest = rest[tagged.end() :]
     listed = rest.rstrip(",;")
-    return Line(number, tag, _split_urls(listed), ending=rest.removeprefix(listed), comment=comment)
+    return Line(number, tag, name, _split_urls(listed), ending=rest.removeprefix(listed), comment=comment)
 
 
 def _split_urls(listed: str) -> list[str]:

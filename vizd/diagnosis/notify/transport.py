@@ -47,8 +47,9 @@ class _Delivery:
 class ThreadTransport:
     """The ``Transport`` that the dispatchers of a daemon share.
 
-    :ivar counts: for the metrics, by the line of the receiver, its service, and the result. ``failed`` counts
-        attempts, ``sent`` those that left no recipient behind, and ``dropped`` incidents that were given up.
+    :ivar counts: for the metrics, by the line of the receiver, its service, the result, and its name if it has one.
+        ``failed`` counts attempts, ``sent`` those that left no recipient behind, and ``dropped`` incidents that were
+        given up.
     """
 
     def __init__(self, receivers: Sequence[Receiver], reactor: IThreadedReactor) -> None:
@@ -61,7 +62,7 @@ class ThreadTransport:
         self.set_receivers(receivers)
 
     def set_receivers(self, receivers: Sequence[Receiver]) -> None:
-        """Send only to these receivers from now on. The counts of a line continue while it has the same service."""
+        """Send only to these receivers from now on. A line keeps its counts while its service and name stay."""
         keys = [_count_key(receiver, result) for receiver in receivers for result in get_args(_Result)]
         counts: dict[tuple[str, ...], float] = {key: self.counts.get(key, 0) for key in keys}
         # The metrics keep this dictionary.
@@ -156,5 +157,7 @@ def _about(subjects: Sequence[Subject]) -> str:
     return f" ({'; '.join(named)})"
 
 
-def _count_key(receiver: Receiver, result: _Result) -> tuple[str, str, str]:
-    return receiver.place, receiver.service, result
+def _count_key(receiver: Receiver, result: _Result) -> tuple[str, ...]:
+    key = (receiver.place, receiver.service, result)
+    # With ``honor_labels``, an empty label would remove one of the same name that the target has in Prometheus.
+    return key if receiver.given_name is None else (*key, receiver.given_name)

@@ -39,19 +39,28 @@ function piecesOf({ notifications, remark, not_recorded: notRecorded }) {
   // A daemon without receivers would have the same remark in each incident.
   if (notRecorded && !notifications.length) return [];
   const pages = notifications.filter(({ kind }) => kind === "page");
-  const byReceiver = [...new Set(pages.map(({ receiver }) => receiver))].map((name) =>
-    pages.filter(({ receiver }) => receiver === name),
-  );
-  const firstSent = byReceiver.flatMap((items) => items.find(({ result }) => result === "sent") ?? []);
+  // The items that 3.1.0 has stored have no id.
+  const idOf = (item) => item.receiver_id ?? item.receiver;
+  const byReceiver = [...new Set(pages.map(idOf))].map((id) => pages.filter((item) => idOf(item) === id));
+  const isPage = (item) => !item.is_below_critical;
+  const isMessage = (item) => item.is_below_critical;
+  const firstSent = byReceiver.flatMap((items) => {
+    const sent = items.filter(({ result }) => result === "sent");
+    return sent.find(isPage) ?? sent[0] ?? [];
+  });
   const newest = (wanted) => byReceiver.map((items) => items.at(-1)).filter(({ result }) => result === wanted);
   const sentence = (start, texts) => (texts.length ? `${start} ${[...new Set(texts)].join(", ")}. ` : "");
-  const paged = firstSent.map(({ receiver, at_ms: at }) => `${receiver} at ${formatClock(at)}`);
+  const reached = (isWanted) =>
+    firstSent.filter(isWanted).map((item) => `${item.receiver} at ${formatClock(item.at_ms)}`);
   const failed = newest("failed").map(({ receiver }) => receiver);
-  const reasons = newest("held").map(({ reason }) => reason);
+  const held = newest("held");
+  const reasons = (isWanted) => held.filter(isWanted).map(({ reason }) => reason);
   const pieces = [
-    ["", sentence("Paged", paged)],
+    ["", sentence("Paged", reached(isPage))],
+    ["", sentence("Sent a message to", reached(isMessage))],
     ["amber", sentence("Not reached:", failed)],
-    ["", sentence("A page was held back by", reasons)],
+    ["", sentence("A page was held back by", reasons(isPage))],
+    ["", sentence("A message was held back by", reasons(isMessage))],
     ["", remark ?? ""],
   ];
   return pieces.filter(([, text]) => text);

@@ -7,7 +7,7 @@ from twisted.web.server import Request
 
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.messages.fields import Format
-from vizd.messages.notifications import Account, Notification
+from vizd.messages.notifications import Account, Notification, is_below_critical
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array, integer, object_with, ref, with_description
@@ -129,7 +129,13 @@ class NotificationsEndpoint(ApiEndpoint[DaemonParts]):
 
 
 def _as_listed(item: Notification, listed_id: str | None) -> Notification:
-    """Return an item that names the id under which ``/api/incidents`` lists its incident."""
-    if listed_id is None or item["incident"] == listed_id:
-        return item
-    return {**item, "part_of": listed_id}
+    """Return an item with the fields that are not stored.
+
+    :param listed_id: the id under which ``/api/incidents`` lists its incident.
+    """
+    listed = item.copy()
+    if listed_id is not None and item["incident"] != listed_id:
+        listed["part_of"] = listed_id
+    if is_below_critical(item["title"]):
+        listed["is_below_critical"] = True
+    return listed

@@ -14,7 +14,7 @@ from operator import itemgetter
 from vizd.diagnosis.incidents.incident import Action, Advice, Incident, NodeVersion, Observation, Unseen
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.verdicts.phrases import exact_duration_text, joined
-from vizd.messages.notifications import HELD, NOT_RECORDED, SENT, Account, Notification
+from vizd.messages.notifications import HELD, NOT_RECORDED, PAGE, SENT, Account, Notification, is_below_critical
 from vizd.util.printable import escape_unprintable
 
 __all__ = ["iso_time", "report", "with_damage_note"]
@@ -146,7 +146,9 @@ def _steps_section(incident: Incident, account: Account) -> str:
 
 
 def _notification_text(item: Notification) -> str:
-    subject = f"{_MESSAGES.get(item['kind'], 'A message')} to {item['receiver']}"
+    is_mild_news = item["kind"] == PAGE and is_below_critical(item["title"])
+    what = "A message" if is_mild_news else _MESSAGES.get(item["kind"], "A message")
+    subject = f"{what} to {item['receiver']}"
     attempts = f" after {item['attempts']:,} attempts" if item["attempts"] > 1 else ""
     if item["result"] == HELD:
         return f"{subject} was held back by {item['reason']}."
