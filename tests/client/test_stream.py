@@ -49,10 +49,11 @@ class StreamTests(PeerTestCase):
 
     def test_the_first_hello_identifies_the_node_and_has_no_acked_events(self) -> None:
         peer = self.converse()
-        self.publish_to(peer, node_version="1.2.3", token="secret")
+        self.publish_to(peer, node_version="1.2.3", voters=5, token="secret")
         peer.until(lambda: peer.conversations and peer.conversations[0].hello)
         talk = peer.conversations[0]
         self.assertEqual((talk.hello.node, talk.hello.node_name, talk.hello.node_version), (1, "node-1", "1.2.3"))
+        self.assertEqual(talk.hello.voters, 5)
         self.assertEqual((talk.hello.next_seq, talk.hello.acked_through), (1, 0))
         self.assertEqual(talk.metadata["authorization"], "Bearer secret")
 

@@ -62,6 +62,7 @@ class Publisher:
         node_name: str,
         *,
         node_version: str = "",
+        voters: int = 0,
         incarnation: int | None = None,
         thread: PublisherThread | None = None,
         token: Token | None = None,
@@ -82,6 +83,7 @@ class Publisher:
         :param node: the number of the node, as in its own events; an unsigned 32-bit number.
         :param node_name: the name that dashboards show; not empty.
         :param node_version: the version of the node's program, which the reports of incidents show.
+        :param voters: the number of voters in the Raft group of each of its shards; 0: the daemon infers it.
         :param incarnation: identifies one run of the node's process; ``None``: a new, random one. A watcher passes one
             that the daemon may know, and the publisher then continues its sequence numbers.
         :param thread: the thread that sends the events. Several publishers can share one, and its owner stops it.
@@ -101,7 +103,7 @@ class Publisher:
             idle stream. The stream is silent until it returns. For watchers, and for simulations of nodes that hang.
         :param log: receives lines about connections and about rejected events.
         :param tls_advice: that of a tool, which its publishers share; ``None``: advice in the terms of this class.
-        :raises ValueError: ``target`` is a URL, the name is empty, the number is out of range, the incarnation is 0,
+        :raises ValueError: ``target`` is a URL, the name is empty, a number is out of range, the incarnation is 0,
             or a limit is not positive.
         """
         if target.startswith(("http://", "https://")):
@@ -110,9 +112,11 @@ class Publisher:
             raise ValueError("node_name is empty: dashboards show nodes by name")
         if not 0 <= node < 2**32:
             raise ValueError(f"node {node}: an unsigned 32-bit number is needed")
+        if not 0 <= voters < 2**32:
+            raise ValueError(f"voters {voters}: give the size of a shard's Raft group, or 0 if it is not known")
         if incarnation == 0:
             raise ValueError("incarnation is 0, which the daemon refuses: leave it out to get a random one")
-        identity = Hello(node=node, node_name=node_name, node_version=node_version)
+        identity = Hello(node=node, node_name=node_name, node_version=node_version, voters=voters)
         identity.incarnation = secrets.randbits(64) if incarnation is None else incarnation
         settings = StreamSettings(
             target=target,

@@ -167,6 +167,7 @@ class PublisherMark(msgspec.Struct, frozen=True):
     :ivar silence: if it is not ``None``, the mark only stores this request, and is about no publisher.
     :ivar is_waiting: the daemon makes the node wait. Its events may be old, and ``skew_ms`` includes the wait. This
         holds until the node has a mark without it.
+    :ivar voters: ``Hello.voters``, in the first mark of a stream that states it. While it is unset, it takes no space.
     """
 
     publisher: PublisherId
@@ -185,6 +186,11 @@ class PublisherMark(msgspec.Struct, frozen=True):
     version: str | None = None
     silence: SilenceRequest | None = None
     is_waiting: bool = False
+    voters: int | msgspec.UnsetType = msgspec.UNSET
+
+    def with_voters(self, voters: int) -> PublisherMark:
+        """Return this mark with the ``voters`` of a ``Hello``, in which 0 states nothing."""
+        return replace(self, voters=voters) if voters else self
 
     @property
     def is_of_stream(self) -> bool:

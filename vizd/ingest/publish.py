@@ -321,7 +321,9 @@ class PublishCalls:
         async def take_number() -> tuple[Stream, list[PublisherMark]]:
             if self._claims is not None:
                 await self._claims.claim_node(publisher)
-            return self._registry.connect(publisher, hello.next_seq, hello.acked_through, call.end, version)
+            return self._registry.connect(
+                publisher, hello.next_seq, hello.acked_through, call.end, version, hello.voters
+            )
 
         try:
             stream, marks = await self._second_processes.connect(publisher, take_number)

@@ -329,6 +329,7 @@ class Registry:
         acked_through: int,
         abort: Callable[[CallError], None],
         version: str | None = None,
+        voters: int = 0,
     ) -> tuple[Stream, list[PublisherMark]]:
         """Make a publisher the owner of its node number, and end the previous stream of that number.
 
@@ -336,6 +337,7 @@ class Registry:
         :param acked_through: ``Hello.acked_through``.
         :param abort: ends the new stream when another one replaces it.
         :param version: ``Hello.node_version``, for the mark of the new stream.
+        :param voters: ``Hello.voters``, for the same mark.
         :returns: the new stream, and marks for what has changed.
         :raises IdentityTaken: the number belongs to another publisher, or a newer process has replaced this
             incarnation.
@@ -364,7 +366,7 @@ class Registry:
         known.accounted_through += skipped_seqs
         stream = Stream(known, abort, version=version or "")
         self.streams[publisher.node] = stream
-        marks.append(self._mark(known, lost=lost, version=version))
+        marks.append(self._mark(known, lost=lost, version=version).with_voters(voters))
         return stream, marks
 
     def fence_earlier(self, stream: Stream) -> None:

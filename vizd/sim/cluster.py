@@ -50,6 +50,7 @@ class SimulatedCluster:
     """Nodes with the names ``node-1`` to ``node-N``, and shards 0 to ``shards - 1``.
 
     :ivar names: the node names by the node number in engine events: 1 to ``nodes``, or the hash of the name.
+    :ivar voters: the number of replicas of each shard.
     :ivar uplinks: by node, how its process has to publish at present.
     :ivar clock_errors_ms: by node, the error of its clock (its time minus the correct time). Nodes with a correct
         clock are missing.
@@ -106,7 +107,7 @@ class SimulatedCluster:
 
         # The parts draw random numbers when they are created, so their order decides the events of a seed.
         self._rng = Random(seed)  # noqa: S311
-        replicas = min(REPLICAS, nodes)
+        replicas = self.voters = min(REPLICAS, nodes)
         pace_for = pace_of_real_nodes if as_of_today else Pace.for_cluster
         pace = pace_for(engines=replicas * shards, shards=shards, rate=rate)
         self._context = SimulationContext(self._scheduler, self._rng, pace, self._collector.report)

@@ -80,6 +80,7 @@ class SimulationRunner:
                 node,
                 name,
                 may_force=may_force,
+                voters=cluster.voters,
                 max_buffered_events=max_events,
                 max_buffered_bytes=max_events * BYTES_PER_BUFFERED_EVENT,
                 timing=StreamTiming(linger_s=linger_s),

@@ -154,20 +154,22 @@ class PublishResponse(_message.Message):
     def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., ack: _Optional[_Union[Ack, _Mapping]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("node", "node_name", "incarnation", "next_seq", "acked_through", "node_version")
+    __slots__ = ("node", "node_name", "incarnation", "next_seq", "acked_through", "node_version", "voters")
     NODE_FIELD_NUMBER: _ClassVar[int]
     NODE_NAME_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     NEXT_SEQ_FIELD_NUMBER: _ClassVar[int]
     ACKED_THROUGH_FIELD_NUMBER: _ClassVar[int]
     NODE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_FIELD_NUMBER: _ClassVar[int]
     node: int
     node_name: str
     incarnation: int
     next_seq: int
     acked_through: int
     node_version: str
-    def __init__(self, node: _Optional[int] = ..., node_name: _Optional[str] = ..., incarnation: _Optional[int] = ..., next_seq: _Optional[int] = ..., acked_through: _Optional[int] = ..., node_version: _Optional[str] = ...) -> None: ...
+    voters: int
+    def __init__(self, node: _Optional[int] = ..., node_name: _Optional[str] = ..., incarnation: _Optional[int] = ..., next_seq: _Optional[int] = ..., acked_through: _Optional[int] = ..., node_version: _Optional[str] = ..., voters: _Optional[int] = ...) -> None: ...
 
 class Welcome(_message.Message):
     __slots__ = ("stored_through", "max_in_flight", "max_message_bytes", "daemon_version", "restate", "window_ms", "window_left_ms", "advised_in_flight")

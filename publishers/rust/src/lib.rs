@@ -50,7 +50,7 @@ pub mod wire {
 #[cfg(feature = "nori-observe")]
 pub use engine::EngineEvents;
 pub use event::now_ms;
-pub use node::{Node, node_number};
+pub use node::{Member, Node, node_number};
 #[cfg(feature = "nori-observe")]
 #[doc(hidden)]
 pub use operations::OperationCounter;

@@ -5,14 +5,14 @@
 /// ```no_run
 /// # use norikv_vizd_stand_ins::nori_observe;
 /// # struct Config { node_id: String, data_dir: std::path::PathBuf }
-/// # async fn node(config: Config, shard_id: u32) -> Result<(), Box<dyn std::error::Error>> {
+/// # async fn node(config: Config, voters: u32, shard_id: u32) -> Result<(), Box<dyn std::error::Error>> {
 /// use std::{sync::Arc, time::Duration};
 ///
 /// use norikv_vizd_publisher::{Node, Publisher, nori_meter};
 ///
 /// nori_meter!(nori_observe);
 ///
-/// let node = Node::named(&config.node_id, env!("CARGO_PKG_VERSION"));
+/// let node = Node::named(&config.node_id, env!("CARGO_PKG_VERSION")).with_voters(voters);
 /// let publisher = Publisher::start("http://127.0.0.1:9091".parse()?, None, node, 100_000);
 /// publisher.on_rejected(|rejection| eprintln!("norikv-vizd: {rejection}"));
 /// let publisher = Arc::new(publisher);

@@ -16,6 +16,26 @@ impl Node {
         let name = name.into();
         Self { number: node_number(&name), name, version: version.into() }
     }
+
+    /// State the number of voters in the Raft group of each of this node's shards. Without it, the daemon infers the
+    /// number from the nodes that have opened a shard, and that can be too low.
+    pub fn with_voters(self, voters: u32) -> Member {
+        Member { node: self, voters }
+    }
+}
+
+/// A node, and what it states about its cluster. It is made from a [`Node`], which states nothing.
+#[derive(Clone, Debug)]
+pub struct Member {
+    pub(crate) node: Node,
+    /// 0: not stated.
+    pub(crate) voters: u32,
+}
+
+impl From<Node> for Member {
+    fn from(node: Node) -> Self {
+        node.with_voters(0)
+    }
 }
 
 /// The number that NoriKV's engines give to the node with this name, a hash. It is the same in every process

@@ -14,7 +14,7 @@ use tonic::transport::Endpoint;
 
 use crate::disk_probe;
 use crate::event::now_ms;
-use crate::node::Node;
+use crate::node::{Member, Node};
 use crate::operations;
 use crate::rejected::Rejection;
 use crate::shared::Shared;
@@ -40,10 +40,10 @@ impl Publisher {
     pub fn start(
         endpoint: Endpoint,
         authorization: Option<MetadataValue<Ascii>>,
-        node: Node,
+        node: impl Into<Member>,
         max_events: usize,
     ) -> Self {
-        Self::spawn(endpoint, authorization, Shared::new(node, fastrand::u64(..), max_events))
+        Self::spawn(endpoint, authorization, Shared::new(node.into(), fastrand::u64(..), max_events))
     }
 
     /// As [`start`](Self::start), for a node that is made up. It never takes the number of a real node, and the daemon
@@ -51,12 +51,12 @@ impl Publisher {
     pub fn start_simulated(
         endpoint: Endpoint,
         authorization: Option<MetadataValue<Ascii>>,
-        node: Node,
+        node: impl Into<Member>,
         max_events: usize,
     ) -> Self {
         // The daemon recognises a simulated node by the upper 40 bits.
         let incarnation = u64::from_be_bytes(*b"SIMUL\0\0\0") | fastrand::u64(..1 << 24);
-        Self::spawn(endpoint, authorization, Shared::new(node, incarnation, max_events))
+        Self::spawn(endpoint, authorization, Shared::new(node.into(), incarnation, max_events))
     }
 
     fn spawn(endpoint: Endpoint, authorization: Option<MetadataValue<Ascii>>, shared: Shared) -> Self {

@@ -7,7 +7,7 @@ use tonic::{Code, Status};
 
 use crate::buffer::Buffer;
 use crate::event::now_ms;
-use crate::node::Node;
+use crate::node::{Member, Node};
 use crate::operations::CountsByShard;
 use crate::rejected::Rejection;
 use crate::stats::Stats;
@@ -19,6 +19,7 @@ type Report = Arc<dyn Fn(&Rejection) + Send + Sync>;
 
 pub(crate) struct Shared {
     pub node: Node,
+    voters: u32,
     /// A full batch waits.
     pub full: Notify,
     pub counts: CountsByShard,
@@ -35,10 +36,10 @@ struct State {
 }
 
 impl Shared {
-    pub fn new(node: Node, incarnation: u64, max_events: usize) -> Self {
+    pub fn new(Member { node, voters }: Member, incarnation: u64, max_events: usize) -> Self {
         let (buffer, stats) = (Buffer::new(max_events), Stats::default());
         let state = Mutex::new(State { buffer, is_closed: false, report: None, stats });
-        Self { node, full: Notify::new(), counts: CountsByShard::default(), incarnation, state }
+        Self { node, voters, full: Notify::new(), counts: CountsByShard::default(), incarnation, state }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -108,6 +109,7 @@ impl Shared {
             next_seq: acked_through + 1,
             acked_through,
             node_version: self.node.version.clone(),
+            voters: self.voters,
         }
     }
 
@@ -170,5 +172,17 @@ impl Shared {
     pub fn is_done(&self) -> bool {
         let state = self.state();
         state.is_closed && state.buffer.kept() == 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hello_has_the_voters_only_if_the_node_states_them() {
+        let node = Node::named("node0", "0.1.0");
+        assert_eq!(Shared::new(node.clone().into(), 1, 10).hello().voters, 0);
+        assert_eq!(Shared::new(node.with_voters(5), 1, 10).hello().voters, 5);
     }
 }

@@ -304,7 +304,7 @@ class Simulation(SimulatedDaemon):
 
     def _process(self, node: int, name: str, max_buffered_events: int) -> Process:
         self._incarnations += 1
-        hello = Hello(node=node, node_name=name, incarnation=self._incarnations)
+        hello = Hello(node=node, node_name=name, incarnation=self._incarnations, voters=self.cluster.voters)
         return Process(hello, max_buffered_events, self.loop, self.calls)
 
 

@@ -82,6 +82,7 @@ class RecordedPublishers:
                     incarnation=incarnation,
                     next_seq=next_seq,
                     acked_through=acked,
+                    voters=line["connect"].get("voters"),
                 )
                 stream = self._streams[node] = Stream()
                 stream.task = daemon.loop.create_task(stream.converse(daemon.calls))
