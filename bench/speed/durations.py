@@ -42,6 +42,11 @@ LIMITS = {
         0.05,
         "tests.diagnosis.incidents.test_stop_answers.ScriptedStopTests",
     ),
+    "ok-to-stop-turn": Limit(
+        "CPU time of a turn of ok-to-stop with 10,240 shards",
+        0.03,
+        "tests.diagnosis.incidents.test_stop_answers.ScriptedStopTests",
+    ),
     "top": Limit("CPU time of a screen of vizctl top with 10,000 nodes", 5.0, "tests.cli.test_top.ScreenTests"),
     "first-data": Limit("until the page shows data", 1.0, "tests.page.test_live.OpeningTests"),
     "first-data-slow": Limit("the same with a round trip of 100 ms", 1.5, "tests.page.test_live.OpeningTests"),

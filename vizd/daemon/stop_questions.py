@@ -152,9 +152,7 @@ class StopQuestions(Service):
         if not (doubt or call.has_reply):
             doubt = "The log has not stored the question in time."
         answers = self._answers(self._sampler.end(call.start, call.heard), doubt)
-        if self._calls:
-            self._sampler.trim(next(iter(self._calls.values())).start)
-        else:
+        if not self._calls:
             self._sampler = Sampler(self._folds.cluster)
         for each in ended:
             if each.timeout.active():

@@ -1,4 +1,7 @@
-"""The answers of ``/api/ok-to-stop`` and ``/api/spares``. ``vizd.messages.fields`` explains the annotations."""
+"""The answers of ``/api/ok-to-stop``, ``/api/open-shards`` and ``/api/spares``.
+
+``vizd.messages.fields`` explains the annotations.
+"""
 
 from typing import Annotated, NotRequired, TypedDict
 
@@ -6,7 +9,7 @@ from vizd.messages.availability import Unrecorded
 from vizd.messages.fields import U32, Ms
 from vizd.messages.incidents import Advice, Silence, Stale
 
-__all__ = ["ANSWERS", "NodeStopAnswer", "OkToStop", "Spares", "StopAnswer"]
+__all__ = ["ANSWERS", "NodeStopAnswer", "OkToStop", "OpenShards", "Spares", "StopAnswer"]
 
 ANSWERS = ("no", "unknown", "yes")
 """The worst first."""
@@ -21,7 +24,10 @@ class StopAnswer(TypedDict):
     advice: Annotated[list[Advice], "what to do, the most urgent first"]
     can_become_yes: Annotated[bool, "`false`: it would be `no` even if all replicas worked"]
     leads: NotRequired[Annotated[int, "only with `yes`: how many shards these nodes lead; each needs an election"]]
-    silences: NotRequired[Annotated[list[Silence], "only with `yes`: the active silences of other nodes"]]
+    unchecked: NotRequired[Annotated[int, "only with `yes`: in how many shards a replica can give no proof"]]
+    silences: NotRequired[
+        Annotated[list[Silence], "only with `yes`: the silences of other nodes that may be stopped soon"]
+    ]
 
 
 class NodeStopAnswer(StopAnswer):
@@ -36,6 +42,17 @@ class OkToStop(StopAnswer):
 
     at_ms: Annotated[Ms, "the time that the answer describes"]
     nodes: NotRequired[Annotated[list[NodeStopAnswer], "only without `nodes` in the request: each member alone"]]
+
+
+class OpenShards(TypedDict):
+    """The shards that are in use, and those that the running process of one node has open."""
+
+    node: Annotated[U32, "its number"]
+    name: Annotated[str | None, "null if it is not known"]
+    label: Annotated[str, "its short name in sentences"]
+    in_use: Annotated[list[U32], "the shards that any node has open, or had open when it went away; in order"]
+    open: Annotated[list[U32] | None, "those of this node; null if it has sent nothing since the question"]
+    doubt: Annotated[str | None, "a sentence if the daemon can't tell; the lists are then empty or null"]
 
 
 class Spares(TypedDict):

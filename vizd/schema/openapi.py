@@ -93,6 +93,7 @@ class Parameter[T]:
     schema: Schema
     description: str
     parse: Callable[[str | None], T]
+    is_required: bool = False
 
     @property
     def is_list(self) -> bool:
@@ -179,6 +180,8 @@ def _describe_parameter(parameter: Parameter[Any], operation: Operation) -> dict
     description = {"name": parameter.name, "description": parameter.description, "schema": parameter.schema}
     if _is_in_path(parameter, operation):
         return description | {"in": "path", "required": True}
+    if parameter.is_required:
+        return description | {"in": "query", "required": True}
     if parameter.is_list:
         # This is OpenAPI's way to say ``nodes=1,2``.
         return description | {"in": "query", "style": "form", "explode": False}

@@ -120,6 +120,7 @@ ENDPOINTS: tuple[type[ApiEndpoint[Any]], ...] = (
     notifications.NotificationsEndpoint,
     availability.AvailabilityEndpoint,
     ok_to_stop.OkToStopEndpoint,
+    ok_to_stop.OpenShardsEndpoint,
     actions.OperatorEndpoint,
     actions.SilencesEndpoint,
     actions.BeginSilenceEndpoint,

@@ -1,32 +1,36 @@
 """Whether nodes may be stopped: ``stop_answers`` and ``verdicts.stops``, with roll calls in simulated time."""
 
+import gc
 import time
 from collections.abc import Iterable
+from itertools import pairwise
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.durations import record_duration
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.folds.stop_answers import advice_of, answers_of
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.stop_questions import SimulatedQuestions
 from tests.support.stories.draw import draw_story
 from tests.support.stories.rolling_restart import DOWN_S, harmful_restarts, play_with_restarts
 from tests.support.stories.story import Fault, Kind, Span, Story
-from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.incidents.stop_answers import StopAnswers
-from vizd.diagnosis.verdicts.stops.sample import Sampler
 from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.requests import BeginSilence
 from vizd.messages.stops import OkToStop
+from vizd.sim.model import context
 from vizd.sim.scenarios.probes import report_probes_and_counters
 
-
-def advice_of(answer: OkToStop) -> str:
-    return " ".join(advice["text"] for advice in answer["advice"])
+CONDITIONS = (
+    "To restart a node of NoriKV, have its repair for catching up, send SIGTERM and not SIGINT, and keep the data"
+    " directory."
+)
 
 
 class SimulatedTests(SynchronousTestCase):
     def start(self, scenario: str = "healthy", *, has_probes: bool = True, seconds: int = 35) -> None:
+        self.patch(context, "_MIN_MOVE_MS", 10**9)  # A move blocks a stop.
         self.simulation = Simulation(scenario, 60, tick_ms=250, nodes=3, shards=6)
         self.addCleanup(self.simulation.end)
         self.parts = self.simulation.cluster.parts
@@ -150,11 +154,7 @@ class SimulatedTests(SynchronousTestCase):
         self.simulation.run(50)
         self.assertEqual(self.ask(1)["answer"], "yes")
         self.assertIn("Read back the keys that were written to shard 0 on node 1", advice_of(self.ask(1)))
-        self.assertEqual(
-            advice_of(self.ask(2)),
-            "After SIGINT, NoriKV can take 30 s to elect another leader."
-            " SIGTERM has no such delay, but pages unless the node is silenced.",
-        )
+        self.assertEqual(advice_of(self.ask(2)), CONDITIONS)
 
 
 class ScriptedStopTests(ScriptedTests):
@@ -164,21 +164,12 @@ class ScriptedStopTests(ScriptedTests):
 
     def answers(self, *during: Iterable[int]) -> StopAnswers:
         """Ask. :param during: for each second of the question, the node of each fsync in all shards."""
-        folds = self.cluster.folds
-        sampler = Sampler(folds.cluster)
-        start = sampler.start()
-        for nodes in during:
-            first = len(self.cluster.windows)
-            self.cluster.write(1, *nodes)
-            for window in self.cluster.windows[first:]:
-                sampler.fold(window)
-        sample = sampler.end(start, heard=set(self.cluster.talking()))
-        return StopAnswers(folds.cluster, folds.insight.open_findings(), Present(folds.silences, folds.cluster), sample)
+        return answers_of(self.cluster, lambda: [self.cluster.write(1, *nodes) for nodes in during])
 
     def test_an_answer_in_slices_has_the_time_at_which_its_checks_began(self) -> None:
         answers = self.answers()
         began_ms = self.cluster.folds.cluster.time.now_ms
-        answers.check_some_shards({1})
+        next(answers.prepare({1}))
         self.cluster.close(2)
         self.assertEqual((answers.about({1})["at_ms"], answers.about_each["at_ms"]), (began_ms, began_ms))
 
@@ -189,11 +180,10 @@ class ScriptedStopTests(ScriptedTests):
 
     def test_a_shard_that_a_restarted_node_has_not_opened_is_in_the_way(self) -> None:
         self.restart_node_3()
-        self.cluster.open_shards(3, shards=[0])
-        self.cluster.wait(15)
+        self.cluster.write(15, 1, 2, 3, shards=[0])
         answer = self.answers().about({2})
         self.assertEqual((answer["answer"], answer["shards"]), ("no", [1, 2]))
-        self.assertIn("Read a key of shards 1 and 2 from node 3", advice_of(answer))
+        self.assertIn('Run "vizctl open-shards" for node 3', advice_of(answer))
         self.assertEqual(self.answers().about({3})["answer"], "yes")
 
     def test_a_process_that_has_waited_for_the_number_of_a_node_is_no_replica(self) -> None:
@@ -233,6 +223,8 @@ class ScriptedStopTests(ScriptedTests):
         self.assertIn("A replica of shards 0, 1 and 2 is moving", answer["reason"])
 
     def test_a_replica_that_moves_away_and_back_has_not_replaced_one_that_is_frozen(self) -> None:
+        self.cluster = ScriptedCluster(shards=3, leaders=[1], voters=3)
+        self.cluster.write(35, 1, 2, 3)
         self.cluster.start(4)
         self.cluster.fall_silent(3)
         self.cluster.write(1, 1, 2)
@@ -243,9 +235,12 @@ class ScriptedStopTests(ScriptedTests):
         self.cluster.write(10, 1, 2, 4)
         self.assertEqual(self.answers().about({2})["answer"], "yes")
 
-    def test_only_a_yes_for_a_running_leader_warns_of_sigint(self) -> None:
-        self.assertIn("SIGINT", advice_of(self.answers().about({1})))
-        self.assertEqual(advice_of(self.answers().about({2})), "")
+    def test_each_yes_for_a_running_node_has_the_conditions_of_a_restart(self) -> None:
+        answers = self.answers()
+        self.assertEqual({advice_of(each) for each in (answers.about({1}), answers.about({2}))}, {CONDITIONS})
+        self.assertEqual(advice_of(answers.about_each), CONDITIONS)
+        self.cluster.kill(3)
+        self.assertEqual(advice_of(self.answers().about({3})), "")
 
     def test_a_shard_that_keeps_electing_has_not_settled(self) -> None:
         self.cluster.send(self.cluster.election(2, 1, 2))
@@ -279,10 +274,11 @@ class ScriptedStopTests(ScriptedTests):
         self.cluster = ScriptedCluster(shards=300, leaders=[1])
         self.cluster.wait(35)
         answers = self.answers()
-        self.assertTrue(answers.check_some_shards(set()))
+        slices = answers.prepare(set())
+        next(slices)
         self.cluster.close(3)
         self.cluster.forget(3)
-        self.assertEqual([answers.check_some_shards(set()) for _ in range(2)], [True, False])
+        self.assertGreaterEqual(len(list(slices)), 2)
         self.assertEqual(answers.about({3})["answer"], "unknown")
         self.assertEqual([each["node"] for each in answers.about_each["nodes"]], [1, 2])
 
@@ -296,9 +292,23 @@ class ScriptedStopTests(ScriptedTests):
         record_duration("ok-to-stop", time.process_time() - started_s)
         self.assertEqual([each["answer"] for each in answer["nodes"]], ["yes"] * 100)
 
+    def test_10240_shards_are_judged_in_short_turns(self) -> None:
+        self.cluster = ScriptedCluster(shards=10_240)
+        self.cluster.wait(35)
+        answers = self.answers()
+        # A collection takes longer than a turn, and the daemon limits those itself.
+        gc.disable()
+        self.addCleanup(gc.enable)
+        times_s = [time.process_time(), *(time.process_time() for _ in answers.prepare(set()))]
+        answer = answers.about_each
+        times_s.append(time.process_time())
+        record_duration("ok-to-stop-turn", max(end_s - start_s for start_s, end_s in pairwise(times_s)))
+        self.assertEqual((answer["answer"], answer["unchecked"]), ("yes", 10_240))
+        self.assertGreaterEqual(len(times_s), 10_240 // 128)
+
 
 class StoryTests(SynchronousTestCase):
-    STORY = Story(1, nodes=3, faults=(Fault(Kind.HANGING_DISK, 60, {3: 110}),), idle=(Span(150, 151),))
+    STORY = Story(1, nodes=3, faults=(Fault(Kind.HANGING_DISK, 60, {3: 110}),), idle=(Span(180, 181),))
 
     def test_restarts_by_the_recipe_cause_no_outage(self) -> None:
         outcome, restarts = play_with_restarts(self.STORY)

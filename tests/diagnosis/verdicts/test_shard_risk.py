@@ -210,6 +210,7 @@ class MajorityTests(ScriptedTests):
             cluster.close(node)
             cluster.report("Suspect", [node], [1])
             cluster.start(node)
+            cluster.open_shards(node)
             cluster.wait(5)
         cluster.wait(60)
         self.assertEqual((cluster.reasons(), at_risk(cluster)), ({"majority-unseen": 12}, 0))

@@ -58,6 +58,7 @@ class LeaderTests(ShardTests):
         cluster.leave(3)
         cluster.close(1, 2)
         cluster.start(1, 2)
+        cluster.open_shards(1, 2)
         cluster.send(cluster.election(1, 0, 1), cluster.election(1, 1, 1))
         cluster.wait(20)
         self.assertEqual([self.leader(0), self.leader(1)], [("led", "elected", 1)] * 2)

@@ -1,7 +1,7 @@
 """A cluster whose nodes do what a test says, in simulated time, and all that the daemon concludes from it."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from itertools import groupby
 from typing import Any
 
@@ -41,13 +41,17 @@ class ScriptedCluster:
         names: Mapping[int, str] | None = None,
         thresholds: Thresholds | None = None,
         has_storage: bool = True,
+        voters: int = 0,
     ) -> None:
         """
         :param leaders: default: all nodes. If there is none, no election is reported.
+        :param voters: what each node states.
         """
         self._settings = Settings(HOUR_MS, thresholds=thresholds or Thresholds())
         self.told: list[tuple[str, Incident]] = []
         self._start_daemon()
+        self._voters = voters
+        self.after_fold: Callable[[Window], object] = lambda _: None
         self.windows: list[Window] = []
         self.now_ms = START_MS
         self.nodes, self.shards = range(1, nodes + 1), range(shards)
@@ -119,6 +123,7 @@ class ScriptedCluster:
         folds = self.folds
         for each in folds.in_order:
             each.fold(window)  # ``Folds.fold`` would only log an error.
+        self.after_fold(window)
         folds.trim(max(START_MS, self.now_ms - HOUR_MS))
 
     def wait(self, seconds: float) -> None:
@@ -137,7 +142,7 @@ class ScriptedCluster:
         self.reconnect(*nodes)
 
     def reconnect(self, *nodes: int) -> None:
-        self.send(marks=[self.mark(node, connected=True) for node in nodes])
+        self.send(marks=[self.mark(node, connected=True).with_voters(self._voters) for node in nodes])
 
     def resume(self, node: int) -> None:
         """Connect a process that has published to an earlier daemon."""

@@ -73,8 +73,8 @@ class HttpTests(SynchronousTestCase):
         self.assertEqual((len(stats["clients"]), len(stats["publishers"])), (1, 1))
         self.assertTrue(stats["refusals"])
         self.incident_id = self.check("/api/incidents")["incidents"][0]["id"]
-        for target in self.paths:
-            self.check(target)
+        for path in self.paths:
+            self.check(f"{path}?node=7" if path == "/api/open-shards" else path)
         history = self.check("/api/history?limit=5")
         self.check("/api/history?from=1&to=18446744073709551615&types=raft,swim&nodes=1,2,7&shards=0,9")
         ratios = [each["event"]["data"]["hit_ratio"] for each in self.check("/api/state?types=Cache")["events"]]
@@ -113,7 +113,7 @@ class HttpTests(SynchronousTestCase):
                 if is_free_text:
                     self.check(f"{path}?{parameter['name']}=x", wanted=200)
                     continue
-                is_unknown_id = parameter["name"] == "incident" or path == "/api/ok-to-stop"
+                is_unknown_id = parameter["name"] == "incident" or path in ("/api/ok-to-stop", "/api/open-shards")
                 refused = self.check(f"{path}?{parameter['name']}=x", wanted=404 if is_unknown_id else 400)
                 self.assertIn("'x'" if is_unknown_id else parameter["name"], refused["error"]["message"])
             if "403" in operations["get"]["responses"]:
@@ -136,7 +136,8 @@ class HttpTests(SynchronousTestCase):
                 continue
             asked += 1
             self.check(path, daemon, wanted=401)
-            status = 404 if "{id}" in path else 410 if path == "/api/export" else 200  # The daemon has no events.
+            # The daemon has no events, and the requests have no parameters.
+            status = 404 if "{id}" in path else {"/api/export": 410, "/api/open-shards": 400}.get(path, 200)
             self.check(path, daemon, status, Authorization=f"Bearer {TOKEN}")
         self.assertGreater(asked, 5)
 

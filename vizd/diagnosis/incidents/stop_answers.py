@@ -1,6 +1,6 @@
 """The answers to "May I stop these nodes?": the verdict of ``StopJudge``, the open findings and the silences."""
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Iterable, Iterator, Mapping, Set
 from functools import cached_property
 from typing import cast
 
@@ -10,12 +10,14 @@ from vizd.diagnosis.incidents.text.advice import action_against
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
-from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, Obstacle
+from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, UNSETTLED, Obstacle
+from vizd.diagnosis.verdicts.stops.open_shards import open_anywhere, open_on
 from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks, StatusChecks
 from vizd.diagnosis.verdicts.stops.sample import Sample
-from vizd.diagnosis.verdicts.stops.stop_judge import Blame, StopJudge
+from vizd.diagnosis.verdicts.stops.stop_judge import Blame, Judgement, StopJudge
 from vizd.messages.incidents import Advice
-from vizd.messages.stops import ANSWERS, NodeStopAnswer, OkToStop, StopAnswer
+from vizd.messages.stops import ANSWERS, NodeStopAnswer, OkToStop, OpenShards, StopAnswer
+from vizd.state.silences import Silence
 
 __all__ = ["StopAnswers"]
 
@@ -25,9 +27,13 @@ _LOSS_RULES = ("writes-lost", "flush-unfinished")
 """They block no restart, which can even restore the writes. But their advice says what to do before it."""
 _MAX_OBSTACLES_WITH_ADVICE = 3
 _SILENCE_WARNING = "The whole cluster is silenced, so somebody may be about to stop other nodes: check that first."
-_SIGINT_WARNING = (
-    "After SIGINT, NoriKV can take 30 s to elect another leader."
-    " SIGTERM has no such delay, but pages unless the node is silenced."
+_RESTART_CONDITIONS = (
+    "To restart a node of NoriKV, have its repair for catching up, send SIGTERM and not SIGINT, and keep the data"
+    " directory."
+)
+_STOP_OF_CAUSE = (
+    "If {node} [causes|cause] this, as by a slow link, stopping [it|them] can bring the writes back: the other replicas"
+    " have caught up, and are a majority. If another node causes it, this stop makes it worse."
 )
 
 
@@ -47,6 +53,7 @@ class StopAnswers:
         """The checks can take several windows, and do not see what changes in these."""
         self._labels = cluster.members.labels
         self._present = present
+        self._sample = sample
         self._doubt = doubt
         problems = list(map(Problem.of_finding, findings))
         self._conflicts = [problem for problem in problems if problem.rule in _CONFLICT_RULES]
@@ -56,24 +63,60 @@ class StopAnswers:
             of_storage = [problem for problem in problems if problem.stops_replicas]
             impaired = {problem.node for problem in of_storage if problem.rule not in _LOSS_RULES}
             checks = StatusChecks(cluster, {node for node in impaired if node is not None})
+        self._checks = checks
         self._judge = StopJudge(cluster, checks)
+        self._of_members: dict[int, StopAnswer] = {}
+        self._unchecked_of_members: set[int] = set()
 
-    def check_some_shards(self, nodes: Set[int]) -> bool:
-        """Do a slice of the work for some members, or else for all. Return whether more is left."""
-        return not self._doubt and self._judge.check_some_shards(nodes or self._cluster.statuses.nodes.keys())
+    def prepare(self, nodes: Set[int]) -> Iterator[None]:
+        """Do the long work for some members, or else for each alone, and yield after each slice."""
+        if self._doubt:
+            return
+        if nodes:
+            yield from self._judge.check_shards(nodes)
+            return
+        for node in list(self._cluster.statuses.nodes):
+            if node not in self._of_members:
+                yield from self._judge.check_shards({node})
+                self._of_member(node)
+                yield
+
+    def _of_member(self, node: int) -> StopAnswer:
+        if node not in self._of_members:
+            self._of_members[node], unchecked = self._answer({node})
+            self._unchecked_of_members |= unchecked
+        return self._of_members[node]
 
     def about(self, nodes: Set[int]) -> OkToStop:
         """Return whether some members may be stopped together."""
-        return cast(OkToStop, {**self._answer(nodes), "at_ms": self._at_ms})
+        answer, _ = self._answer(nodes)
+        return cast(OkToStop, {**answer, "at_ms": self._at_ms})
 
     @cached_property
     def about_each(self) -> OkToStop:
         """Whether each member may be stopped alone, and the worst of these answers."""
-        answers = {node: self._answer({node}) for node in sorted(self._cluster.statuses.nodes)}
+        answers = {node: self._of_member(node) for node in sorted(self._cluster.statuses.nodes)}
         of_nodes: list[NodeStopAnswer] = [
             {"node": node, "label": self._labels[node], **answer} for node, answer in answers.items()
         ]
         return {**self._worst(answers), "at_ms": self._at_ms, "nodes": of_nodes}
+
+    def open_shards(self, node: int) -> OpenShards:
+        """Return which shards are in use, and which of them a member has open."""
+        cluster = self._cluster
+        answer = OpenShards(
+            node=node, name=cluster.node_name(node), label=self._labels[node], in_use=[], open=None, doubt=None
+        )
+        if self._doubt or self._sample is None:
+            answer["doubt"] = self._doubt or "An incident file has no running nodes."
+        elif self._judge.has_just_started:
+            answer["doubt"] = self._sentence(Obstacle.JUST_STARTED.reason, Blame())
+        else:
+            answer["in_use"] = sorted(open_anywhere(cluster))
+            # Otherwise the daemon may not have noticed a restart yet, and would list the shards of the old process.
+            if node in self._sample.heard and cluster.members.is_talking(node):
+                answer["open"] = sorted(open_on(cluster, node))
+        return answer
 
     def _worst(self, answers: Mapping[int, StopAnswer]) -> StopAnswer:
         if not answers:
@@ -81,21 +124,25 @@ class StopAnswers:
         worst = min(answers.values(), key=lambda each: (ANSWERS.index(each["answer"]), each["can_become_yes"]))
         if worst["answer"] != "yes":
             return worst
-        return _plain("yes", "Any one node may be stopped.")
+        answer = self._yes("any one node may be stopped", Blame(), self._unchecked_of_members)
+        answer["advice"] = [Advice(text=_RESTART_CONDITIONS)]
+        return answer
 
-    def _answer(self, nodes: Set[int]) -> StopAnswer:
+    def _answer(self, nodes: Set[int]) -> tuple[StopAnswer, Set[int]]:
+        """Return the answer about some members, and the shards that it leaves unchecked."""
         if self._doubt:
-            return _plain("unknown", self._doubt)
+            return _plain("unknown", self._doubt), frozenset()
         if not nodes <= self._cluster.statuses.nodes.keys():
-            return _plain("unknown", "A node was forgotten while the daemon waited for new events.")
-        blames = self._judge.judge(nodes)
+            return _plain("unknown", "A node was forgotten while the daemon waited for new events."), frozenset()
+        judgement = self._judge.judge(nodes)
         conflicts = self._conflicts_of(nodes)
         if conflicts:
-            blames[Obstacle.CONFLICT] = Blame(shards={each.shard for each in conflicts if each.shard is not None})
+            shards = {each.shard for each in conflicts if each.shard is not None}
+            judgement.blames[Obstacle.CONFLICT] = Blame(shards=shards)
         losses = [problem for problem in self._losses if problem.node in nodes]
-        answer = self._refusal(blames) if blames else self._permission(nodes)
+        answer = self._refusal(nodes, judgement) if judgement.blames else self._permission(nodes, judgement.unchecked)
         answer["advice"][:0] = [Advice(text=text) for text in action_against(self._cluster, conflicts + losses)]
-        return answer
+        return answer, judgement.unchecked
 
     def _conflicts_of(self, nodes: Set[int]) -> list[Problem]:
         if not self._conflicts:
@@ -103,12 +150,17 @@ class StopAnswers:
         shards = self._judge.shards_of(nodes)
         return [problem for problem in self._conflicts if problem.shard in shards]
 
-    def _refusal(self, blames: Mapping[Obstacle, Blame]) -> StopAnswer:
+    def _refusal(self, nodes: Set[int], judgement: Judgement) -> StopAnswer:
+        blames = judgement.blames
         obstacles = [obstacle for obstacle in Obstacle if obstacle in blames]
         first = obstacles[0]
         answer = _plain("unknown" if first in DOUBTS else "no", self._sentence(first.reason, blames[first]))
         answer["shards"] = sorted(set().union(*(blame.shards for blame in blames.values())))
         answer["can_become_yes"] = first is not Obstacle.TOO_FEW_REPLICAS
+        # The daemon can't tell which node holds up such a shard, but the operator may know.
+        if blames.keys() <= UNSETTLED and Obstacle.AT_RISK in blames and judgement.have_others_proof:
+            answer["advice"] = [Advice(text=self._sentence(_STOP_OF_CAUSE, Blame(set(nodes))))]
+            return answer
         advised = [first]
         # Otherwise the further obstacles don't matter. And most that are no faults end with the first one.
         if answer["can_become_yes"]:
@@ -118,10 +170,22 @@ class StopAnswers:
         return answer
 
     def _sentence(self, template: str, blame: Blame) -> str:
-        with_shards = template.removesuffix(".").replace("{shards}", shards_text(blame.shards) if blame.shards else "")
-        return self._labels.sentence(self._labels.clause(with_shards, blame.nodes))
+        text = template.removesuffix(".").replace("{shards}", shards_text(blame.shards) if blame.shards else "")
+        text = text.replace("{members}", str(len(self._cluster.statuses.nodes)))
+        # The indexes come last, because they have the name of a node, which is no template.
+        text, has_indexes, _ = text.partition("{indexes}")
+        clause = self._labels.clause(text, blame.nodes)
+        return self._labels.sentence(clause + self._indexes_text(blame) if has_indexes else clause)
 
-    def _permission(self, nodes: Set[int]) -> StopAnswer:
+    def _indexes_text(self, blame: Blame) -> str:
+        """Return the commit indexes of the replica that lags most."""
+        lags = self._checks.index_lags
+        blamed = sorted((node, shard) for node, shard in lags if node in blame.nodes and shard in blame.shards)
+        node, shard = max(blamed, key=lambda engine: lags[engine].of_leader - lags[engine].own)
+        own, of_leader = lags[node, shard]
+        return f"in shard {shard}, {self._labels[node]} has the commit index {own:,}, and its leader had {of_leader:,}"
+
+    def _permission(self, nodes: Set[int], unchecked: Set[int]) -> StopAnswer:
         leads = sum(self._cluster.statuses.shards_by_leader[node] for node in nodes)
         have_ended = self._judge.have_ended(nodes)
         if have_ended:
@@ -131,19 +195,30 @@ class StopAnswers:
                 shard_count("{shards} will elect another leader", leads) if leads else "no shard loses its leader"
             )
             template = f"the other replicas work and are a majority without {{node}}, and {elections}"
-        answer = _plain("yes", self._sentence(template, Blame(set(nodes))))
+        answer = self._yes(template, Blame(set(nodes)), unchecked)
         answer["leads"] = leads
-        silences = [each for each in self._present.silences if not each.nodes or set(each.nodes) - nodes]
+
+        awaiting_stop = [(silence, self._awaiting_stop(silence) - nodes) for silence in self._present.silences]
+        silences = [silence for silence, others in awaiting_stop if others or not silence.nodes]
         answer["silences"] = [self._present.describe_silence(silence) for silence in silences]
-        silenced = {node for silence in silences for node in silence.nodes} - nodes
+        silenced = set[int]().union(*(others for _, others in awaiting_stop))
         if silenced:
             warning = "{node} [is|are] silenced, so somebody may be about to stop [it|them]: check that first"
             answer["advice"] = [Advice(text=self._sentence(warning, Blame(silenced)))]
         elif silences:
             answer["advice"] = [Advice(text=_SILENCE_WARNING)]
-        if leads and not have_ended:
-            answer["advice"].append(Advice(text=_SIGINT_WARNING))
+        if not have_ended:
+            answer["advice"].append(Advice(text=_RESTART_CONDITIONS))
         return answer
+
+    def _yes(self, template: str, blame: Blame, unchecked: Set[int]) -> StopAnswer:
+        if unchecked:
+            template += shard_count("; in {shards}, nothing shows whether all replicas have caught up", len(unchecked))
+        return {**_plain("yes", self._sentence(template, blame)), "unchecked": len(unchecked)}
+
+    def _awaiting_stop(self, silence: Silence) -> set[int]:
+        """Return the nodes of a silence, without those that have restarted since it began, and work again."""
+        return {node for node in silence.nodes if not self._checks.is_back_since(node, silence.from_ms)}
 
 
 def _plain(answer: str, reason: str) -> StopAnswer:

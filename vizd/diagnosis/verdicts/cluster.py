@@ -35,7 +35,7 @@ from vizd.state.timeline.fold import Timeline
 
 __all__ = ["Cluster"]
 
-_DECODED_TYPES = ("Swim", "Raft", "Requests", "Watch")
+_DECODED_TYPES = ("Swim", "Raft", "Requests", "Watch", "Shard")
 """Of most other events the verdicts need only the kind, the node and the shard, which are known without decoding."""
 _DECODED_NAMES = (*SPAN_KINDS, *PROBE_KINDS, "Lsm.Operations")
 _DECODED_KINDS = kind_table(lambda kind: kind.type.name in _DECODED_TYPES or str(kind) in _DECODED_NAMES)
@@ -153,7 +153,7 @@ class Cluster:
         if change is not None:
             self.process_changes[mark_index] = change
         if change == "restarted":
-            self.shards.disks.probes.process_restart(mark.publisher.node)
+            self.shards.process_restart(mark.publisher.node)
             self.client_writes.forget_node(mark.publisher.node)
             self.spans.process_restart(mark.publisher.node, heard_ms=before.heard_ms if before else 0)
         if self.members.is_replaced(mark.publisher):
@@ -165,6 +165,8 @@ class Cluster:
             self.swim_events.process_event(event)
         elif type_name == "Raft":
             self.shards.events.process_raft_event(event)
+        elif type_name == "Shard":
+            self.shards.events.process_move(event)
         # The other events say what a process does now, which is no longer true of a replaced one.
         elif event.is_from_replaced_process:
             return
@@ -240,7 +242,14 @@ class Cluster:
         self.history.restore(source.history.stored(time_range))
         self.rewind(position, at_ms)
         self.members.reports.take_past(source.members.reports, time_range)
-        named = [(node, Member(stream_ms=at_ms, name=status.name)) for node, status in self.statuses.nodes.items()]
+        # A file has to know the number of voters, and has no other evidence about its members.
+        quorums = source.shards.quorums
+        is_size_known = quorums.is_size_stated or quorums.least_size >= len(source.members)
+        voters = quorums.least_size if is_size_known else 0
+        named = [
+            (node, Member(stream_ms=at_ms, name=status.name, voters=voters))
+            for node, status in self.statuses.nodes.items()
+        ]
         former = [(node, member) for node, member in source.members.former.items() if member.at_ms <= at_ms]
         self.members.restore(named, former)
         self.trim(from_ms)

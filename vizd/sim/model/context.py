@@ -19,6 +19,8 @@ _ELECTION_EVENTS = 5
 """A request for votes, three votes, and the result."""
 _MOVE_EVENTS = 4
 """The plan, the start and the end of the snapshot, and the cutover."""
+_MIN_MOVE_MS = 20_000
+"""The average time between two moves is at least this."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +64,7 @@ class Pace:
             cycle_ms=max(30_000 / engines, interval_ms(_CYCLE_EVENTS, share=0.25)),
             election_ms=max(20, interval_ms(_ELECTION_EVENTS, share=0.15)),
             transfer_ms=max(20_000, interval_ms(_ELECTION_EVENTS, share=0.05)),
-            move_ms=max(20_000, interval_ms(_MOVE_EVENTS, share=0.05)),
+            move_ms=max(_MIN_MOVE_MS, interval_ms(_MOVE_EVENTS, share=0.05)),
             heat_ms=max(2_000 / shards, 10),
             stall_ms=max(1, interval_ms(1, share=0.1)),
         )

@@ -1,6 +1,8 @@
-"""The endpoint that says whether nodes may be stopped now."""
+"""The endpoints of a rolling restart. Both answer after a roll call, which shows the nodes that still send."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import ClassVar
 
 import msgspec
 from twisted.internet.defer import Deferred
@@ -11,7 +13,7 @@ from vizd.actions.members import ClusterMember, find_member
 from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.marks import PublisherId
-from vizd.messages.stops import OkToStop
+from vizd.messages.stops import OkToStop, OpenShards
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array
@@ -22,7 +24,7 @@ from vizd.web.query import InvalidParameter
 from vizd.web.responses import PacedResponse, write_slices
 from vizd.web.scheduling import Urgency
 
-__all__ = ["OkToStopEndpoint"]
+__all__ = ["OkToStopEndpoint", "OpenShardsEndpoint"]
 
 MAX_WAITING = 64
 """Each question holds a connection for some seconds, and most of those must stay free for other requests."""
@@ -50,39 +52,44 @@ _NODES = Parameter(
 )
 
 
-def _slices(answers: StopAnswers, nodes: set[int]) -> Iterator[bytes]:
-    while answers.check_some_shards(nodes):
+def _parse_node(text: str | None) -> str:
+    if not text:
+        raise InvalidParameter("node: it is missing or empty; give its number, name or label")
+    return text
+
+
+_NODE = Parameter("node", STRING | {"minLength": 1}, "its number, name or label", _parse_node, is_required=True)
+
+
+def _stop_slices(nodes: set[int], answers: StopAnswers) -> Iterator[bytes]:
+    for _ in answers.prepare(nodes):
         yield b""
     yield msgspec.json.encode(answers.about(nodes) if nodes else answers.about_each)
 
 
-class OkToStopEndpoint(PacedEndpoint[DaemonParts]):
+def _open_slices(node: int, answers: StopAnswers) -> Iterator[bytes]:
+    yield msgspec.json.encode(answers.open_shards(node))
+
+
+class _RollCallEndpoint(PacedEndpoint[DaemonParts]):
     """Answers when the nodes have had the time to send something. ``docs/reference/ok-to-stop.md`` has the rules."""
 
     is_costly = False
     log_source = "actions"
-    operation = Operation(
-        path="/api/ok-to-stop",
-        name="okToStop",
-        summary="Whether some nodes may be stopped now without an outage",
-        parameters=(_NODES,),
-        schemas={"OkToStop": schema_of(OkToStop, summary_of(OkToStop))},
-        refusals=(404, 503),
-    )
+    max_waiting: ClassVar[int]
 
     def __init__(self, parts: DaemonParts) -> None:
         super().__init__(parts)
         self._waiting_count = 0
 
-    def get(self, request: Request) -> int:
-        nodes = self._find_nodes(self.query(request)[_NODES])
-        if self._waiting_count >= MAX_WAITING:
-            raise Refused(503, "busy", f"{MAX_WAITING} such questions wait for their answers", BUSY_RETRY_S)
+    def _ask(self, request: Request, slices_of: Callable[[StopAnswers], Iterator[bytes]]) -> int:
+        if self._waiting_count >= self.max_waiting:
+            raise Refused(503, "busy", f"{self.max_waiting} such questions wait for their answers", BUSY_RETRY_S)
         if self.start_response(request):
-            self.run_response(request, self._write_answer(request, nodes))
+            self.run_response(request, self._write_answer(request, slices_of))
         return NOT_DONE_YET
 
-    async def _write_answer(self, request: Request, nodes: set[int]) -> None:
+    async def _write_answer(self, request: Request, slices_of: Callable[[StopAnswers], Iterator[bytes]]) -> None:
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         answered = Deferred[StopAnswers]()
 
@@ -93,7 +100,7 @@ class OkToStopEndpoint(PacedEndpoint[DaemonParts]):
 
         self._waiting_count += 1
         self.parts.ask_about_stops(end_wait)
-        await write_slices(paced, _slices(await answered, nodes))
+        await write_slices(paced, slices_of(await answered))
 
     def _find_nodes(self, names: list[str]) -> set[int]:
         """:raises Refused: a name matches no member, or several."""
@@ -106,3 +113,39 @@ class OkToStopEndpoint(PacedEndpoint[DaemonParts]):
         except ActionError as error:
             status, code = (404, "not_found") if error.reason is Reason.NOT_FOUND else (400, "parameter")
             raise Refused(status, code, str(error)) from None
+
+
+class OkToStopEndpoint(_RollCallEndpoint):
+    """Says whether nodes may be stopped now."""
+
+    max_waiting = MAX_WAITING
+    operation = Operation(
+        path="/api/ok-to-stop",
+        name="okToStop",
+        summary="Whether some nodes may be stopped now without an outage",
+        parameters=(_NODES,),
+        schemas={"OkToStop": schema_of(OkToStop, summary_of(OkToStop))},
+        refusals=(404, 503),
+    )
+
+    def get(self, request: Request) -> int:
+        nodes = self._find_nodes(self.query(request)[_NODES])
+        return self._ask(request, partial(_stop_slices, nodes))
+
+
+class OpenShardsEndpoint(_RollCallEndpoint):
+    """Says which shards a node has still to open."""
+
+    max_waiting = MAX_WAITING // 4
+    operation = Operation(
+        path="/api/open-shards",
+        name="openShards",
+        summary="The shards in use, and those that one node has open",
+        parameters=(_NODE,),
+        schemas={"OpenShards": schema_of(OpenShards, summary_of(OpenShards))},
+        refusals=(404, 503),
+    )
+
+    def get(self, request: Request) -> int:
+        [node] = self._find_nodes([self.query(request)[_NODE]])
+        return self._ask(request, partial(_open_slices, node))

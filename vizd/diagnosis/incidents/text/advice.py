@@ -32,6 +32,7 @@ from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.partitions import Sides
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED
 from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED, ShardStatus
+from vizd.diagnosis.verdicts.stops.obstacles import OPEN_SHARDS
 from vizd.diagnosis.verdicts.stops.stop_judge import is_safe_to_end
 from vizd.diagnosis.verdicts.storage.disk_probes import HANGING
 
@@ -290,5 +291,4 @@ def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus], failed: Se
             unopened_nodes.update(cluster.shards.quorums.of(evidence[status.shard]).unopened)
     unopened_nodes -= failed
     if unopened_nodes:
-        template = "Send {node} a request for a key of each shard. After a restart, only a client opens a shard."
-        yield Advice(cluster.members.labels.clause(template, unopened_nodes))
+        yield Advice(cluster.members.labels.clause(OPEN_SHARDS, unopened_nodes))

@@ -175,7 +175,7 @@ def unopened_clauses(cluster: Cluster, nodes: Iterable[int]) -> Iterator[str]:
     if shards_by_node:
         shards = shards_text(set().union(*shards_by_node.values()))
         yield members.labels.clause(f"{{node}} [has not|have not all] opened {shards} yet", shards_by_node)
-        yield "do not stop another node until requests have opened all replicas"
+        yield 'do not stop another node until "vizctl open-shards" or requests have opened all replicas'
 
 
 # The effects that no verdict shows.

@@ -124,7 +124,8 @@ class Member(msgspec.Struct, array_like=True):
     :ivar reports_swim: this or an earlier process has published Swim events.
     :ivar awaits_swim: an earlier process has, and this one has not yet. So its Swim has not started.
     :ivar reports_engines: this or an earlier process has published the regular report of an open engine.
-    :ivar has_listed_shards: since its restart, it would have reported each shard that it has open.
+    :ivar has_listed_shards: its process would have reported each shard that it has open.
+    :ivar voters: the number of voters of its shards, as its process has stated it; 0 if it has not.
 
     What watchers report about it:
 
@@ -175,6 +176,7 @@ class Member(msgspec.Struct, array_like=True):
     deposed_ms: int = 0
     twins_ms: dict[int, int] = {}
     gap_from_ms: int = 0
+    voters: int = 0
 
     @property
     def is_watched(self) -> bool:

@@ -91,8 +91,9 @@ class NodeTimeouts:
         if member.awaits_contact and not member.is_starting(self._time.now_ms):
             # Without a sign of its Swim, the node is probably stuck in its start, and the reports about it are right.
             members.end_start(node, keeps_reports=member.awaits_swim)
-        if member.is_restart and member.reports_engines and not member.has_listed_shards:
-            has_all_events = member.is_new and not member.lost_ms
+        if (member.reports_engines or member.is_watched) and not member.has_listed_shards:
+            # A watcher lists all open shards at the start of each stream.
+            has_all_events = member.is_watched or (member.is_new and not member.lost_ms)
             wait_ms = _OPENING_MS if has_all_events else _ENGINE_REPORT_MS
             if member.observed_ms(self._time, member.process_ms) >= wait_ms + member.lag_ms:
                 member.has_listed_shards = True

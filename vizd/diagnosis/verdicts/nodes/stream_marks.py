@@ -74,6 +74,9 @@ class StreamMarks:
         else:
             if member.stream != TALKING:
                 self._process_return(node, member)
+            if mark.voters and mark.voters != member.voters:
+                member.voters = mark.voters
+                members.reconsider_node(node)
             member.heard_ms = self._time.now_ms
 
         # Record how late and how complete the events of the node are.

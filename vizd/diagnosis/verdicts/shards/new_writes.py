@@ -5,12 +5,12 @@ a fault that were committed before it. Such a *backlog* looks like new writes, a
 """
 
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from vizd.diagnosis.verdicts.event import COUNTED_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
 from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
-from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus
 from vizd.eventlog.window import Position
@@ -23,6 +23,8 @@ _MAX_BACKLOG_MS = 30_000
 """Writes that continue for this time after a fault are no backlog. If they end later, the clients have stopped."""
 _OTHER_SHARDS_CHECK_MS = 10_000
 """The writes of other shards cause no new verdict about a shard, so it looks for them at this interval."""
+_ELECTING_MS = 6_000
+"""A shard that has lost its leader, and is smaller than it seems, writes again within this time."""
 _SUSPECTED_MS = 10_000
 _CONFIRMED_MS = 15_000
 """Swim suspects and confirms a node within these times. After a later report, the node had only lost its stream."""
@@ -34,6 +36,13 @@ def may_be_refuted(status: ShardStatus) -> bool:
     return is_at_risk_without_leader or status.writes_reason in REFUTED_BY_WRITES
 
 
+class _Writer(NamedTuple):
+    """When a replica last showed a write, and since when it has done so without an unusual pause."""
+
+    applied_ms: int
+    steady_since_ms: int
+
+
 class NewWritesJudge:
     """Decides whether applied writes refute that a shard takes none."""
 
@@ -42,8 +51,8 @@ class NewWritesJudge:
         self._members = members
         self._quorums = quorums
         self._shards = shards
-        self._last_writers: dict[frozenset[int], ReplicaEvidence] = {}
-        """For the nodes of each group, the replica that has last applied a write in any shard of these nodes."""
+        self._last_writers: dict[frozenset[int], _Writer] = {}
+        """For the open replicas of each group, the one that has last applied a write in any shard of these nodes."""
         self._last_writers_at: Position | None = None
 
     def are_applied(self, shard: Shard, quorum: Quorum, *, was_stopped: bool) -> bool:
@@ -56,8 +65,17 @@ class NewWritesJudge:
         if not self._may_have_majority(quorum):
             return False
         # This shard may be idle, or be electing. The unknown node of another shard probably has it too.
-        others = self._last_writer_of(frozenset(shard.group.replicas))
+        others = self._last_writer_like(shard)
         if self._show_writes(others, shard, quorum, was_stopped=was_stopped):
+            return True
+        shard.judge_again(self._time.now_ms + _OTHER_SHARDS_CHECK_MS)
+        return False
+
+    def refute_size(self, shard: Shard, quorum: Quorum, *, was_stopped: bool) -> bool:
+        """As ``are_applied``, for a shard that has too few nodes only by a size that may be too high."""
+        # An idle shard has the same size as the others.
+        writers = self._writers(shard) + self._last_writer_like(shard)
+        if self._show_writes(writers, shard, quorum, was_stopped=was_stopped, may_be_smaller=True):
             return True
         shard.judge_again(self._time.now_ms + _OTHER_SHARDS_CHECK_MS)
         return False
@@ -71,14 +89,22 @@ class NewWritesJudge:
         may_have_unseen = self._quorums.may_be_larger(quorum) or bool(self._members.unpublished)
         return not quorum.is_possible and (shard.group.forgotten > 0 or not may_have_unseen)
 
-    def _show_writes(self, writers: list[ReplicaEvidence], shard: Shard, quorum: Quorum, *, was_stopped: bool) -> bool:
-        """As ``are_applied``, by the writes of some replicas."""
+    def _show_writes(
+        self, writers: list[_Writer], shard: Shard, quorum: Quorum, *, was_stopped: bool, may_be_smaller: bool = False
+    ) -> bool:
+        """As ``are_applied``, by the writes of some replicas.
+
+        :param may_be_smaller: the size of the quorum may be too high.
+        """
         if not writers:
             return False
-        is_loss_probable = self._is_loss_probable(shard, quorum)
+        is_loss_probable = not may_be_smaller and self._is_loss_probable(shard, quorum)
+        may_have_majority = may_be_smaller or self._may_have_majority(quorum)
         fault_ms = self._last_fault_ms(shard, quorum, is_loss_probable=is_loss_probable)
-        delay_ms = COUNTED_MS if self._quorums.may_be_larger(quorum) else APPLYING_MS
+        delay_ms = COUNTED_MS if may_be_smaller or self._quorums.may_be_larger(quorum) else APPLYING_MS
         pause_ms = shard.progress.steady_pause_ms
+        # By default, the finding about a lost majority waits for two reports too. A risk is reported much later.
+        undecided_ms = _ELECTING_MS if may_be_smaller and not quorum.is_possible else 2 * COUNTED_MS
         ends_ms = 0
         for replica in writers:
             # A single report after a pause can be the backlog of a node that has hung.
@@ -87,15 +113,15 @@ class NewWritesJudge:
                 if replica.applied_ms >= fault_ms + _MAX_BACKLOG_MS and not is_loss_probable:
                     return True
                 ends_ms = max(ends_ms, replica.applied_ms + pause_ms)
-            elif self._may_have_majority(quorum) and not was_stopped and replica.applied_ms >= fault_ms - pause_ms:
-                # Its next report decides. By default, the finding about a lost majority waits as long.
-                ends_ms = max(ends_ms, fault_ms + 2 * COUNTED_MS)
+            elif may_have_majority and not was_stopped and replica.applied_ms >= fault_ms - pause_ms:
+                # Its next report decides.
+                ends_ms = max(ends_ms, fault_ms + undecided_ms)
         if self._time.now_ms >= ends_ms:
             return False
         shard.judge_again(ends_ms)
         return True
 
-    def _writers(self, shard: Shard) -> list[ReplicaEvidence]:
+    def _writers(self, shard: Shard) -> list[_Writer]:
         """Return the talking replicas that have applied writes, and whose writes can be new."""
         members = self._members
         replicas = shard.group.replicas
@@ -105,17 +131,27 @@ class NewWritesJudge:
         if leader is not None and leader in nodes and not members[leader].has_left:
             nodes = [leader]
         # A lasting delay of the messages looks like a wrong clock, so the times of their events can be too late.
-        return [replicas[node] for node in nodes if replicas[node].applied_ms and members[node].lag_ms <= APPLYING_MS]
+        timely = [node for node in nodes if members[node].lag_ms <= APPLYING_MS]
+        # A watcher sees no applied writes. But the commit index of a leader rises only with a majority.
+        if timely == [leader] and members.is_watched(timely[0]) and shard.reports_commits:
+            return [_Writer(shard.progress.written_ms, steady_since_ms=0)]
+        writing = (replicas[node] for node in timely if replicas[node].applied_ms)
+        return [_Writer(replica.applied_ms, replica.steady_since_ms) for replica in writing]
 
-    def _last_writer_of(self, nodes: frozenset[int]) -> list[ReplicaEvidence]:
-        """Return the last writer of the shards that have exactly these nodes; an empty list if there is none."""
+    def _last_writer_like(self, shard: Shard) -> list[_Writer]:
+        """Return the last writer of the shards that are open on the same nodes; an empty list if there is none."""
         # One pass serves all shards that are judged in a window.
         if self._last_writers_at != self._time.position:
             self._last_writers_at = self._time.position
-            writers = [(shard, writer) for shard in self._shards.values() for writer in self._writers(shard)]
+            writers = [(each, writer) for each in self._shards.values() for writer in self._writers(each)]
             writers.sort(key=lambda pair: pair[1].applied_ms)
-            self._last_writers = {frozenset(shard.group.replicas): writer for shard, writer in writers}
+            self._last_writers = {self._open_on(each): writer for each, writer in writers}
+        nodes = self._open_on(shard)
         return [self._last_writers[nodes]] if nodes in self._last_writers else []
+
+    def _open_on(self, shard: Shard) -> frozenset[int]:
+        replicas = shard.group.replicas
+        return frozenset(node for node in replicas if self._members.has_open(node, replicas[node].seen_s))
 
     def _last_fault_ms(self, shard: Shard, quorum: Quorum, *, is_loss_probable: bool) -> int:
         """Return the last time at which a shard may have lost its majority or its leader."""

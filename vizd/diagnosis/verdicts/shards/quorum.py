@@ -14,6 +14,7 @@ from typing import NamedTuple
 from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.nodes.members import GONE, SEEN, UNSEEN, VOUCHED, Members
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
+from vizd.diagnosis.verdicts.nodes.voting import Voting
 from vizd.diagnosis.verdicts.shards.replicas import DEFAULT_SIZE, Group
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.storage.disks import Disks
@@ -33,7 +34,7 @@ class Quorum:
     :ivar gone: the voters whose processes have ended.
     :ivar unseen: the voters that are not talking, and may run.
     :ivar stalled: the voters that are talking, and store no writes.
-    :ivar unopened: the voters that have restarted, and have not opened the shard again.
+    :ivar unopened: the voters that run, and have not opened the shard, or not again since their restart.
     :ivar working: the voters that are talking, store writes, and reach the leader or are the leader.
     :ivar assumed: how many of the unknown replicas must be on nodes that are up, since too few other nodes are left.
     :ivar possible: the most replicas that can work with one leader, if all that can't be seen are alive.
@@ -86,7 +87,7 @@ class _Replicas(NamedTuple):
     :ivar leader: the node that was elected last, if it has not stepped down.
     :ivar stalled: the replicas that store no writes, with the doubtful ones that have the shard closed.
     :ivar doubtful: the replicas that are no voters, because they may have moved.
-    :ivar unopened: the voters that have restarted, and are known to have the shard closed.
+    :ivar unopened: the voters that are known to have the shard closed.
     """
 
     voters: tuple[int, ...]
@@ -102,6 +103,7 @@ class Quorums:
     """Counts the replicas of shards. Many shards have the same replicas and leader, so one count serves them all.
 
     :ivar usual_size: the size that most groups have.
+    :ivar voting: what the members show about the size of all groups.
     """
 
     def __init__(self, members: Members, disks: Disks, replication_factor: int | None) -> None:
@@ -109,6 +111,7 @@ class Quorums:
         :param replication_factor: the size of all groups; ``None``: it is inferred.
         """
         self.usual_size = 0
+        self.voting = Voting()
         self._members = members
         self._disks = disks
         self._replication_factor = replication_factor
@@ -120,12 +123,27 @@ class Quorums:
 
     def size_of(self, group: Group) -> int:
         """Return the number of replicas that a group should have."""
-        return self._replication_factor or max(group.size, self.usual_size)
+        least_size = 0 if group.is_voting_refuted else self.least_size
+        return self._replication_factor or max(group.size, self.usual_size, least_size)
+
+    @property
+    def least_size(self) -> int:
+        """The number of replicas that each group has, whichever of them were seen; 0 if nothing shows that."""
+        return self._replication_factor or max(self.voting)
+
+    @property
+    def is_size_stated(self) -> bool:
+        """Whether the operator or a node has stated the number of replicas. Otherwise it is only a lower bound."""
+        return bool(self._replication_factor or self.voting.stated)
 
     @property
     def standard_size(self) -> int:
-        """The number of replicas of a group, without evidence."""
-        return self._replication_factor or DEFAULT_SIZE
+        """The number of replicas of a group, without evidence about that group."""
+        return self.least_size if self.is_size_stated else max(DEFAULT_SIZE, self.least_size)
+
+    def rests_on_voting(self, group: Group) -> bool:
+        """Return whether only ``voting`` shows that a group is as large as ``size_of`` says."""
+        return not self._replication_factor and self.size_of(group) > max(group.size, self.usual_size)
 
     def may_be_larger(self, quorum: Quorum) -> bool:
         """Return whether a group has an inferred size below the standard one. A replica may then not publish."""
@@ -150,8 +168,8 @@ class Quorums:
             return quorum.is_majority(quorum.working)
         return 2 * len(_working_voters(self._members, replicas)) > len(replicas.voters)
 
-    def replicas_of(self, shard: Shard) -> _Replicas:
-        """Return the replicas of a shard, without counting them."""
+    def known_voters(self, shard: Shard) -> tuple[tuple[int, ...], int, int | None]:
+        """Return the voters that have reported a shard, the size of its group, and its ``_Replicas.leader``."""
         members = self._members
         group = shard.group
         election = shard.leadership.election
@@ -169,17 +187,37 @@ class Quorums:
         # An inferred size may be too small, because not all replicas have reported yet.
         if not self._replication_factor and size < DEFAULT_SIZE:
             size = max(size, self._room_of_small_group(group, len(voters)))
+        # The size is still 0 if no replica is known, but every shard has at least one.
+        return voters, max(size, 1), leader
 
+    def replicas_of(self, shard: Shard) -> _Replicas:
+        """Return the replicas of a shard, without counting them."""
+        group = shard.group
+        voters, size, leader = self.known_voters(shard)
         doubtful = tuple(sorted(group.replicas.keys() - voters))
         stalled = tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node))
         if doubtful:
             stalled += tuple(node for node in doubtful if self._has_not_reopened(group, node))
         unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
+        # A shard that has never had a leader is not in use, so it misses none of its voters.
+        if len(voters) < size and shard.leadership.election is not None and self.do_all_vote(group, size):
+            lacking = self._lacking_members(shard)
+            voters = tuple(sorted((*voters, *lacking)))
+            unopened = tuple(sorted((*unopened, *lacking)))
         if unopened and leader is not None and self._have_voted(shard, voters, unopened):
             unopened = ()
-        # The size is still 0 if no replica is known, but every shard has at least one.
         # Keywords would be slower, and this runs for each verdict about a shard.
-        return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
+        return _Replicas(voters, size, group.forgotten, leader, stalled, doubtful, unopened)
+
+    def do_all_vote(self, group: Group, size: int) -> bool:
+        """Return whether a group of this size has a voter on each member, and would list each one that reports it."""
+        return size - group.forgotten >= len(self._members) and not group.is_full
+
+    def _lacking_members(self, shard: Shard) -> list[int]:
+        """Return the talking members that report their shards, and have never reported this one."""
+        members = self._members
+        others = members.evidence.keys() - shard.nodes
+        return [node for node in others if members[node].has_listed_shards and members.is_talking(node)]
 
     def _room_of_small_group(self, group: Group, voter_count: int) -> int:
         """Return how many replicas a group may really have, if its inferred size is below ``DEFAULT_SIZE``."""

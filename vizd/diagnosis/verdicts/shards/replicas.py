@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
+from vizd.diagnosis.verdicts.shards.commit_indexes import CommitIndexes
+
 __all__ = ["DEFAULT_SIZE", "Group", "ReplicaEvidence"]
 
 DEFAULT_SIZE = 3
@@ -43,6 +45,7 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     :ivar steady_since_ms: since when it has reported them without an unusual pause, up to ``applied_ms``.
     :ivar stall_from_ms: when the last stall of its engine was first reported, and ``last_stall_ms`` when last; else 0.
     :ivar is_stalled: no write has disproved that stall. See ``stalls``.
+    :ivar commit_indexes: those that a watcher has reported.
     """
 
     first_s: int
@@ -55,6 +58,7 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     stall_from_ms: int = 0
     last_stall_ms: int = 0
     is_stalled: bool = False
+    commit_indexes: CommitIndexes = ()
 
     def stalls_at(self, at_ms: int) -> bool:
         """Return whether an instant is within its last stall."""
@@ -69,6 +73,7 @@ class Group(msgspec.Struct, array_like=True):
     :ivar replicas: the known replicas, by the number of their node.
     :ivar forgotten: the number of replicas whose nodes are no members any more, and which have not been replaced.
     :ivar forgotten_ms: when the last of the forgotten replicas went away.
+    :ivar is_voting_refuted: since its last fault, it has taken writes with too few nodes for the size of ``Voting``.
     """
 
     first_s: int = 0
@@ -76,6 +81,12 @@ class Group(msgspec.Struct, array_like=True):
     replicas: dict[int, ReplicaEvidence] = {}
     forgotten: int = 0
     forgotten_ms: int = 0
+    is_voting_refuted: bool = False
+
+    @property
+    def is_full(self) -> bool:
+        """Whether further replicas are ignored."""
+        return len(self.replicas) >= _MAX_REPLICAS
 
     @property
     def is_formed(self) -> bool:
@@ -100,7 +111,7 @@ class Group(msgspec.Struct, array_like=True):
 
     def add_replica(self, node: int, second: int) -> ReplicaEvidence | None:
         """Add a node that has started to report the shard, and return its evidence; ``None`` if the group is full."""
-        if len(self.replicas) >= _MAX_REPLICAS:
+        if self.is_full:
             return None
         if not self.first_s:
             self.first_s = second

@@ -12,7 +12,9 @@ from typing import NamedTuple
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.shards.commit_indexes import with_index
 from vizd.diagnosis.verdicts.shards.leaders import Election, read_claim, read_election
+from vizd.diagnosis.verdicts.shards.moves import Step, after_step
 from vizd.diagnosis.verdicts.shards.new_writes import may_be_refuted
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
@@ -182,8 +184,18 @@ class ShardEvents:
         shard.progress.note_write(self._time.now_ms)
         self._client_writes.process_commit(leader)
         status = self._statuses.shards.get(number)
-        if status is not None and status.writes_reason in _CHANGED_BY_COMMITS:
+        if status is not None and (status.writes_reason in _CHANGED_BY_COMMITS or may_be_refuted(status)):
             self._store.to_judge.add(number)
+
+    def process_move(self, event: Event) -> None:
+        """Process a step of the move of a replica. It changes no verdict."""
+        shard = self._store.note_occurrence(event.data["shard"])
+        if shard is None:
+            return
+        at_ms = event_time_ms(event, self._members, self._time.now_ms)
+        replicas = shard.group.replicas.keys()
+        has_free_node = any(self._members.is_talking(node) and node not in replicas for node in self._members.evidence)
+        shard.move = after_step(shard.move, Step(event.kind, at_ms, event.restated, replicas, has_free_node))
 
     # Evidence about leaders.
 
@@ -257,12 +269,20 @@ class ShardEvents:
         if shard is None:
             return
         if event.kind == "Position":
+            self._note_commit_index(number, shard, event)
             has_risen = shard.leadership.add_commit_index(event.node, event.data["commit_index"])
             if has_risen:
                 self._process_commit(number, shard, event.node, self._time.now_ms)
                 note_working(shard, event.node, event_time_ms(event, self._members, self._time.now_ms))
         elif event.kind in ("Leads", "Follows"):
             self._process_claim(number, shard, event)
+
+    def _note_commit_index(self, number: int, shard: Shard, event: Event) -> None:
+        # ``process_facets`` would add the replica only at the end of the window, and the index is not reported again.
+        self._process_storage(number, shard, event.node, is_fsync=False)
+        replica = shard.group.replicas.get(event.node)
+        if replica is not None:
+            replica.commit_indexes = with_index(replica.commit_indexes, event.data["commit_index"], self._time.now_ms)
 
     def _process_claim(self, number: int, shard: Shard, event: Event) -> None:
         claim = read_claim(event, self._members, self._time.now_ms)

@@ -6,6 +6,7 @@ Keyframes store the fields by position, so a new field goes at the end and needs
 import msgspec
 
 from vizd.diagnosis.verdicts.shards.leaders import RaftEvidence
+from vizd.diagnosis.verdicts.shards.moves import Move
 from vizd.diagnosis.verdicts.shards.progress import Progress
 from vizd.diagnosis.verdicts.shards.replicas import Group
 from vizd.eventlog.window import Position
@@ -45,6 +46,7 @@ class Shard(msgspec.Struct, array_like=True):
     :ivar recovery: the count of its fsyncs after an outage; ``None`` unless its ``writes_reason`` is ``recovering``.
     :ivar noticed_ms: when the daemon noticed the trouble. This can be some seconds after ``trouble_ms``.
     :ivar progress: its recent writes and elections.
+    :ivar move: the last move of one of its replicas; ``None`` if none was reported.
     """
 
     seen_s: int
@@ -57,6 +59,7 @@ class Shard(msgspec.Struct, array_like=True):
     recovery: Recovery | None = None
     noticed_ms: int = 0
     progress: Progress = msgspec.field(default_factory=Progress)
+    move: Move | None = None
 
     @property
     def nodes(self) -> set[int]:

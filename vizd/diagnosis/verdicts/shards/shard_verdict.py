@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.shards.new_writes import REFUTED_BY_WRITES, NewWritesJudge
-from vizd.diagnosis.verdicts.shards.quorum import Quorums
+from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge, LeaderState
 from vizd.diagnosis.verdicts.shards.shard_risk import RiskJudge
@@ -75,7 +75,7 @@ class ShardJudge:
         is_new_election = is_elected or election is not election_before
         if shard.group.forgotten:
             self._drop_removed_replicas(shard)
-        quorum = self._quorums.of(shard)
+        quorum = self._count_replicas(shard, before)
         leader_state = self._leader_judge.judge_leader(shard, quorum)
         has_outage = self._risk_judge.has_outage(shard)
         writes = self._writes_judge.judge_writes(shard, quorum, leader_state, before, has_outage=has_outage)
@@ -114,6 +114,22 @@ class ShardJudge:
         self._risk_judge.note_trouble(shard, quorum, status)
         if status != before:
             self._statuses.append_status(replace(status, changed_ms=self._time.now_ms))
+
+    def _count_replicas(self, shard: Shard, before: ShardStatus | None) -> Quorum:
+        """Return the quorum of a shard; by its inferred size, if new writes refute the size of ``Voting``.
+
+        That size can be too high. A node that was added later is no seed of the others, and a replaced one stays a
+        member.
+        """
+        group = shard.group
+        group.is_voting_refuted = False
+        quorum = self._quorums.of(shard)
+        has_too_few = not quorum.is_possible or quorum.probable < quorum.needed
+        if not (has_too_few and self._quorums.rests_on_voting(group)):
+            return quorum
+        was_stopped = before is not None and (before.writes == "no" or before.at_risk)
+        group.is_voting_refuted = self._new_writes.refute_size(shard, quorum, was_stopped=was_stopped)
+        return self._quorums.of(shard)
 
     def _drop_removed_replicas(self, shard: Shard) -> None:
         """Stop counting the forgotten replicas of a shard, if it has elected a leader that would have needed them."""

@@ -20,7 +20,7 @@ from vizd.diagnosis.verdicts.storage.disks import Disks
 from vizd.diagnosis.verdicts.storage.write_failures import NOT_LEADER, UNANSWERED
 from vizd.eventlog.window import Position
 
-__all__ = ["WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
+__all__ = ["OPENING_S", "WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
 
 _FIRST_ELECTION_MS = 15_000
 """The time for the first election of a shard. Its nodes may start in turn, or may be about to report an old one."""
@@ -35,7 +35,7 @@ WRITING_CHECK_MS = 1_000
 """A verdict that rests on recent writes is made again after this time, because no event shows that they have ended."""
 _VOTING_MS = 5_000
 """For this time after a vote, fsyncs may store votes and not writes."""
-_OPENING_S = 5
+OPENING_S = 5
 """For this time after an engine has opened, its fsyncs may come from its startup and not from writes."""
 _SWIM_DELAY_MS = 3_000
 """Swim reports a node about this long after it was cut off."""
@@ -206,7 +206,9 @@ class WritesJudge:
         if quorum.stalled and not quorum.is_majority(quorum.working | self._reconnecting(quorum)):
             return self._verdict("stalled", "{node} [stores|store] no writes", quorum.stalled)
         if quorum.unopened:
-            template = "its majority needs {node}, which [has|have] restarted and not opened it again"
+            have_restarted = all(node in shard.group.replicas for node in quorum.unopened)
+            closed = "restarted and not opened it again" if have_restarted else "not opened it"
+            template = f"its majority needs {{node}}, which [has|have] {closed}"
             return self._verdict("majority-unseen", template, quorum.unopened)
         if quorum.unseen:
             template = "its majority needs {node}, which [sends|send] no data"
@@ -423,7 +425,7 @@ class WritesJudge:
         if len(opened) < quorum.needed:
             return self._verdict("partly-open", "too few nodes report that they have it open")
         # A majority that stores writes must have a leader, even though no election was reported.
-        writing = [replica for replica in opened if replica.fsync_s >= replica.first_s + _OPENING_S]
+        writing = [replica for replica in opened if replica.fsync_s >= replica.first_s + OPENING_S]
         if shard.leadership.election is None and len(writing) >= quorum.needed:
             return self._verdict("unreported", "its replicas store writes, but no election was reported")
         return None

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterable
 
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.nodes.members import GONE, Members, NodeChanges
+from vizd.diagnosis.verdicts.nodes.voting import Voting
 from vizd.diagnosis.verdicts.shards.departures import Departures, last_reports_s
 from vizd.diagnosis.verdicts.shards.old_confirmations import judge_old_confirmations
 from vizd.diagnosis.verdicts.shards.quorum import Quorums
@@ -204,6 +205,16 @@ class Shards:
 
     # Evidence about nodes.
 
+    def process_restart(self, node: int) -> None:
+        """Process that a node has a new process, which has no shard open yet."""
+        self.disks.probes.process_restart(node)
+        # Reports are known by their second, and the old process can have sent one in this second.
+        for number in self.of_node(node):
+            replica = self.evidence[number].group.replicas.get(node)
+            if replica is not None:
+                replica.seen_s = min(replica.seen_s, self._time.second - 1)
+        self.events.forget_facets()
+
     def process_earlier_wins(self, nodes: Iterable[int]) -> None:
         """Compare the elections of nodes that were awaited with the reports. The two are restated in any order."""
         for node in nodes:
@@ -272,6 +283,7 @@ class Shards:
         members = self._members
         # A node may have restarted within this second, so that the same facet now shows an open shard.
         self.events.forget_facets()
+        self._update_voting()
         # Whether a shard is at risk also depends on nodes that have none of its replicas.
         self._store.to_judge |= self.incomplete | self._statuses.shards_at_risk
         if members.are_all_down:
@@ -306,6 +318,8 @@ class Shards:
         if self.disks.probes.evidence and any(map(self.disks.has_errors, status.replicas)):
             return False
         shard = self.evidence[number]
+        if shard.group.is_voting_refuted:
+            return False
         if shard.progress.is_used and any(map(self._has_trouble, status.replicas)):
             return False
         return self.quorums.has_working_majority(shard)
@@ -437,6 +451,13 @@ class Shards:
             self.quorums.usual_size = usual_size
             self._store.to_judge.update(self.evidence)
 
+    def _update_voting(self) -> None:
+        """Tell the quorums what the members show about the size. If that has changed, all shards need a new verdict."""
+        voting = Voting.of(self._members.evidence.values())
+        if voting != self.quorums.voting:
+            self.quorums.voting = voting
+            self._store.to_judge.update(self.evidence)
+
     def _judge_shard(self, number: int) -> None:
         shard = self.evidence[number]
         self._remove_replaced(shard.group)
@@ -466,7 +487,8 @@ class Shards:
         for number, shard in self.evidence.items():
             self._store.index.place(number, shard)
         self._update_usual_size()
-        # The stored verdicts were made with this size, so it is no reason to judge them again.
+        self._update_voting()
+        # The stored verdicts were made with these sizes, so they are no reason to judge them again.
         self._store.to_judge.clear()
         for number, shard in self.evidence.items():
             self._store.index.classify(number, shard, self.quorums.size_of(shard.group))

@@ -3,16 +3,23 @@
 from enum import Enum
 from typing import NamedTuple
 
-__all__ = ["DOUBTS", "FAULTS", "Obstacle"]
+from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.diagnosis.verdicts.shards.moves import GIVEN_UP_MS
+
+__all__ = ["CLOSED_SHARD", "DOUBTS", "FAULTS", "OF_MOVED_REPLICA", "OPEN_SHARDS", "UNSETTLED", "Obstacle"]
 
 
 class _Texts(NamedTuple):
-    """``{node}`` and ``{shards}`` stand for what the obstacle is about. ``[is|are]`` follows the nodes."""
+    """``{node}`` and ``{shards}`` stand for what the obstacle is about. ``[is|are]`` follows the nodes.
+
+    ``{members}`` is the number of members, and ``{indexes}`` has the commit indexes of one replica and its leader.
+    """
 
     reason: str
     advice: str = ""
 
 
+OPEN_SHARDS = 'Run "vizctl open-shards" for {node}: NoriKV opens a shard only at its first request.'
 _WAIT = "Ask again in 10 s."
 _WRITE = "Wait. If no client writes to {shards}, write a key to show that the replicas work together."
 
@@ -50,16 +57,22 @@ class Obstacle(_Texts, Enum):
         "Check the [disk|disks] of {node} first.",
     )
     NOT_STORING = "{node} [does|do] not take the writes of {shards}", "Read the [log|logs] of {node}."
-    UNOPENED = (
-        "{node} [has|have] not opened {shards} since [its|their] restart",
-        "Read a key of {shards} from {node}: NoriKV opens a shard at its first request.",
+    UNOPENED = "{node} [has|have] not opened {shards} since [its|their] restart", OPEN_SHARDS
+    NEVER_OPENED = "{node} [votes|vote] in {shards}, but [has|have] no open [replica|replicas]", OPEN_SHARDS
+    INDEX_BEHIND = (
+        "{node} [has|have] not caught up with {shards}: {indexes}",
+        'Wait. If that index does not rise, NoriKV may lack its repair for catching up: see "Prepare NoriKV" in the'
+        " manual.",
     )
     BEHIND = "{node} [has|have] not caught up with {shards}", _WRITE
     UNPROVEN = "{node} [has|have] restarted, and [is|are] not yet seen to work with the other nodes", _WRITE
     FORGOTTEN = "a forgotten node had a replica of {shards}, which nothing has replaced", "Replace that replica first."
 
     # The shard has not settled.
-    MOVING = "a replica of {shards} is moving, and {node} [lacks|lack] the last writes", "Wait for the end of the move."
+    MOVING = (
+        "a replica of {shards} is moving",
+        f"Wait for the new replica. A move counts as given up {duration_text(GIVEN_UP_MS)} after its last step.",
+    )
     AT_RISK = "the writes of {shards} have stopped, or are at risk", "Resolve the open incident first."
     ELECTING = "the elections of {shards} have not settled", _WAIT
     UNSTEADY = "{node} [has|have] worked on {shards} for less than 10 s", _WAIT
@@ -69,6 +82,14 @@ class Obstacle(_Texts, Enum):
     OVERLOADED = "the daemon is overloaded, so the events of {node} may be old", _WAIT
     RECONNECTING = "{node} [has|have] not reconnected to the daemon yet", _WAIT
     JUST_CONNECTED = "{node} [has|have] only just connected, and may not have reported all [its|their] shards", _WAIT
+    NOTHING_STORED = (
+        "{node} [has|have] stored no write of {shards} since [its|their] start, so [it|they] may lack the earlier ones",
+        "Write a key to each of these shards, and ask again.",
+    )
+    NO_PROOF = (
+        "{node} [has|have] not shown in any shard that [it has|they have] caught up",
+        'Run "vizctl ok-to-stop" without a node, to see what [it lacks|they lack] in the other shards.',
+    )
     JUST_OPENED = "{node} [has|have] only just opened {shards}, and a node that is away may still have a replica", _WAIT
     NEVER_SEEN = (
         "{node} [has|have] never sent data, so [its|their] shards are not known",
@@ -77,12 +98,23 @@ class Obstacle(_Texts, Enum):
     NO_SHARDS = "no node has reported a shard", "Let the nodes publish their storage events, or add them to --watch."
     HIDDEN_REPLICAS = (
         "the daemon can't see all replicas of {shards}",
-        "Read a key of {shards} from each node that has a replica. Each such node must publish, or be in --watch.",
+        'Each node with a replica must publish, or be in --watch. With NoriKV, run "vizctl open-shards" for each one.',
+    )
+    SIZE_UNKNOWN = (
+        "the number of voters of {shards} is not known, and the answer would be no if all {members} members voted",
+        "Start the daemon with --replication-factor, or let the nodes state that number. In NoriKV, each seed node"
+        " votes in each shard: use --replication-factor {members} if all members are seeds.",
     )
 
 
 _ORDER = list(Obstacle)
 FAULTS = frozenset(_ORDER[_ORDER.index(Obstacle.ENDED) : _ORDER.index(Obstacle.UNPROVEN)])
 """A replica with one of these can be the reason that its shard has not settled."""
+CLOSED_SHARD = frozenset({Obstacle.UNOPENED, Obstacle.NEVER_OPENED})
+"""A voter with one of these runs, and has the shard closed."""
+OF_MOVED_REPLICA = frozenset({Obstacle.BEHIND, Obstacle.NOTHING_STORED})
+"""The old and the new replica of a move have these for a time."""
+UNSETTLED = frozenset({Obstacle.AT_RISK, Obstacle.ELECTING})
+"""These say that a shard has trouble, and not which node causes it."""
 DOUBTS = frozenset(_ORDER[_ORDER.index(Obstacle.JUST_STARTED) :])
 """With only these, the answer is ``unknown``."""

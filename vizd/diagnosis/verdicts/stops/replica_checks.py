@@ -1,50 +1,54 @@
 """Whether a replica works: it has been up, open and in contact for 10 s, has caught up, and takes writes.
 
-A kind of evidence that a node never sends is no obstacle. Only a node that has restarted has to prove something.
+``proofs`` decides whether it has caught up. For the rest, a kind of evidence that a node never sends is no obstacle.
 """
 
 from collections import Counter
-from collections.abc import Set
-from functools import cache
+from collections.abc import Mapping, Set
+from functools import cache, cached_property
 from typing import NamedTuple
 
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.node_evidence import CATCHING_UP_MS
-from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
-from vizd.diagnosis.verdicts.shards.shard_recovery import is_catching_up
-from vizd.diagnosis.verdicts.status import DEAD, LEFT, TALKING, UP, NodeStatus
-from vizd.diagnosis.verdicts.stops.obstacles import Obstacle
+from vizd.diagnosis.verdicts.status import DEAD, LEFT, NEVER_OPENED, TALKING, UP, NodeStatus, ShardStatus
+from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, Obstacle
+from vizd.diagnosis.verdicts.stops.proofs import FOLLOWING_MS, LISTING_MS, IndexLag, Proof, Proofs, stored_ms
 from vizd.diagnosis.verdicts.stops.sample import Sample
+from vizd.diagnosis.verdicts.storage.span import Engine
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 
 __all__ = ["STEADY_MS", "EvidenceChecks", "StatusChecks", "Voters", "status_obstacle"]
 
 STEADY_MS = 10_000
 """A replica that has recovered counts as reliable after this time. A fault that flaps returns sooner."""
-_FOLLOWING_MS = 3_000
-"""A follower reports a write within this time of its leader."""
 _REPLACING_MS = 25_000
 """A replica that moves back within 15 s seems to have replaced one on a node that is away. By this time, its fsyncs
 show that it has gone."""
-_MAX_CATCHING_UP_MS = 600_000
-"""For this time after its return, a replica that writes much more than its leader is catching up. Later, such a
-difference is taken to be usual for it."""
 _OF_RUNNING_NODE = (None, Obstacle.UNPROVEN, Obstacle.UNSTEADY)
 """With these obstacles of a node, its replicas may have a more specific one."""
 
 
 class Voters(NamedTuple):
-    """The replicas of a shard.
+    """The voters of a shard.
 
-    :ivar nodes: those that are known.
-    :ivar size: the number that the shard has. There can be more ``nodes`` while one replaces another.
+    :ivar replicas: those that have reported the shard.
+    :ivar size: the number that the shard has. There can be more ``replicas`` while one replaces another.
+    :ivar may_be_all_members: that number is only inferred, and nothing refutes that further members vote.
+    :ivar lacking: the members that are known to vote, and have never reported the shard.
     :ivar forgotten: the number of those whose nodes are no members any more.
     """
 
-    nodes: tuple[int, ...]
+    replicas: tuple[int, ...]
     size: int
+    may_be_all_members: bool
+    lacking: tuple[int, ...] = ()
     forgotten: int = 0
+
+    @property
+    def nodes(self) -> tuple[int, ...]:
+        """All that are known."""
+        return self.replicas + self.lacking
 
     @property
     def are_hidden(self) -> bool:
@@ -77,6 +81,7 @@ class StatusChecks:
         self._cluster = cluster
         self._now_ms = cluster.time.now_ms
         self._impaired = impaired
+        self.index_lags: Mapping[Engine, IndexLag] = {}
         self.node_obstacle = cache(self._find_node_obstacle)
         self._usual_size = cache(self._find_usual_size)
 
@@ -86,9 +91,46 @@ class StatusChecks:
         return max(usual_size, self._cluster.shards.quorums.standard_size)
 
     def voters(self, number: int) -> Voters:
-        """Return the replicas of a shard."""
-        replicas = self._cluster.statuses.shards[number].replicas
-        return Voters(replicas, size=max(len(replicas), self._usual_size()))
+        """Return the voters of a shard."""
+        status = self._cluster.statuses.shards[number]
+        size = max(len(status.replicas), self._usual_size())
+        return Voters(status.replicas, size, self._may_all_vote(status, status.replicas, size))
+
+    def holders(self, number: int) -> frozenset[int]:
+        """Return the nodes whose stop takes a replica from a shard."""
+        return frozenset(self._cluster.statuses.shards[number].replicas)
+
+    def _may_all_vote(self, status: ShardStatus, replicas: tuple[int, ...], size: int) -> bool:
+        """Return whether a shard may have more voters than its inferred size, because all members vote."""
+        if self._cluster.shards.quorums.is_size_stated or size >= len(self._cluster.statuses.nodes):
+            return False
+        # Then its leader would have needed more votes than those of the nodes that have the shard, or may have it.
+        most_votes = len(replicas) + self._unpublished_count
+        surely_lacking = len(self._talking) - len(self._talking.intersection(replicas))
+        return status.leader is None or most_votes > surely_lacking
+
+    @cached_property
+    def _talking(self) -> set[int]:
+        return {node for node, status in self._cluster.statuses.nodes.items() if status.stream == TALKING}
+
+    @cached_property
+    def _unpublished_count(self) -> int:
+        return sum(status.stream == NEVER_OPENED for status in self._cluster.statuses.nodes.values())
+
+    @cached_property
+    def members_down(self) -> set[int]:
+        """The members of which no replica would work."""
+        return {node for node in self._cluster.statuses.nodes if self.node_obstacle(node) not in _OF_RUNNING_NODE}
+
+    def is_back_since(self, node: int, from_ms: int) -> bool:
+        """Return whether a node has restarted since an instant, and works again."""
+        member = self._cluster.members.get(node)
+        has_restarted = member is not None and member.is_restart and member.process_ms >= from_ms
+        return has_restarted and self.node_obstacle(node) is None
+
+    def is_moving(self, number: int, size: int) -> bool:
+        """Return whether a replica of a shard moves, and the new one is not open yet."""
+        return False
 
     def has_ended(self, node: int) -> bool:
         """Return whether the process of a member has ended."""
@@ -110,9 +152,9 @@ class StatusChecks:
         """Return whether the obstacle of a replica is that its node has not opened the shard since its restart."""
         return False
 
-    def obstacle(self, number: int, node: int) -> Obstacle | None:
-        """Return why a replica is not seen to work; ``None`` if it is."""
-        return self.node_obstacle(node)
+    def check_voter(self, number: int, node: int) -> tuple[Obstacle | None, Proof | Obstacle]:
+        """Return why a voter is not seen to work, or ``None`` if it is; and the result of ``Proofs`` for it."""
+        return self.node_obstacle(node), Proof.IMPOSSIBLE
 
     def _find_node_obstacle(self, node: int) -> Obstacle | None:
         status = self._cluster.statuses.nodes.get(node)
@@ -129,26 +171,46 @@ class EvidenceChecks(StatusChecks):
     """All checks."""
 
     def __init__(self, cluster: Cluster, sample: Sample | None = None) -> None:
-        """:param sample: ``None``: each node that is talking counts as running, and each open replica as caught up."""
+        """:param sample: ``None``: each node that is talking counts as running."""
         super().__init__(cluster)
         self._members = cluster.members
         self._shards = cluster.shards
         self._sample = sample
         self._away = set(filter(cluster.members.is_away, cluster.statuses.nodes))
-        self._replicas_of = cache(lambda number: cluster.shards.quorums.replicas_of(cluster.shards.evidence[number]))
+        self._proofs = Proofs(cluster, sample)
+        self.index_lags = self._proofs.index_lags
 
     def voters(self, number: int) -> Voters:
-        replicas = self._replicas_of(number)
-        return Voters(replicas.voters, replicas.size, replicas.forgotten)
+        quorums = self._shards.quorums
+        shard = self._shards.evidence[number]
+        replicas, counted_size, _ = quorums.known_voters(shard)
+        # Writes refute a size only until the next fault, and a stop is one.
+        size = max(counted_size, quorums.least_size)
+        lacking: tuple[int, ...] = ()
+        if len(replicas) < size and quorums.do_all_vote(shard.group, size):
+            lacking = tuple(sorted(filter(self._is_known, self._members.evidence.keys() - shard.nodes)))
+        may_all_vote = self._may_all_vote(self._cluster.statuses.shards[number], replicas, size)
+        return Voters(replicas, size, may_all_vote, lacking, shard.group.forgotten)
+
+    def _is_known(self, node: int) -> bool:
+        """Return whether a member is known to work in no shard that it has not reported."""
+        member = self._members[node]
+        return member.has_listed_shards or member.is_away
+
+    def holders(self, number: int) -> frozenset[int]:
+        return frozenset(self._shards.evidence[number].nodes)
+
+    def is_moving(self, number: int, size: int) -> bool:
+        shard = self._shards.evidence[number]
+        return shard.move is not None and shard.move.is_running(shard.group, size, self._now_ms)
 
     def reports_its_shards(self, node: int) -> bool:
-        member = self._members[node]
-        return member.reports_engines or member.is_watched
+        member = self._members.get(node)
+        return member is not None and (member.reports_engines or member.is_watched)
 
     def has_just_connected(self, node: int) -> bool:
         member = self._members[node]
-        # An idle engine reports once in 10 s.
-        return not member.is_restart and self._now_ms - member.process_ms < STEADY_MS + _FOLLOWING_MS
+        return not member.is_restart and self._now_ms - member.process_ms < LISTING_MS
 
     def keeps_electing(self, number: int) -> bool:
         progress = self._shards.evidence[number].progress
@@ -196,9 +258,9 @@ class EvidenceChecks(StatusChecks):
     def _has_written_with_leader(self, shard: Shard, node: int) -> bool:
         replica = shard.group.replicas.get(node)
         written_ms = shard.progress.written_ms
-        if replica is None or written_ms < self._members[node].process_ms + _FOLLOWING_MS:
+        if replica is None or written_ms < self._members[node].process_ms + FOLLOWING_MS:
             return False
-        return _stored_ms(replica) >= written_ms - _FOLLOWING_MS
+        return stored_ms(replica) >= written_ms - FOLLOWING_MS
 
     def is_unopened(self, number: int, node: int) -> bool:
         replica = self._shards.evidence[number].group.replicas.get(node)
@@ -206,65 +268,35 @@ class EvidenceChecks(StatusChecks):
             return False
         return self.node_obstacle(node) in _OF_RUNNING_NODE and not self._has_voted(number, node)
 
-    def obstacle(self, number: int, node: int) -> Obstacle | None:
+    def check_voter(self, number: int, node: int) -> tuple[Obstacle | None, Proof | Obstacle]:
+        proof = self._proofs.of(number, node)
+        return self._find_obstacle(number, node, proof), proof
+
+    def _find_obstacle(self, number: int, node: int, proof: Proof | Obstacle) -> Obstacle | None:
         of_node = self.node_obstacle(node)
         if of_node not in _OF_RUNNING_NODE:
             return of_node
         shard = self._shards.evidence[number]
         replica = shard.group.replicas.get(node)
-        # A leader is a replica even if it reports no storage.
         if replica is None:
-            return of_node
+            # A leader is a replica even if it reports no storage.
+            return of_node if node == shard.leadership.winner else Obstacle.NEVER_OPENED
         if self.is_unopened(number, node):
             return Obstacle.UNOPENED
         if node in shard.stalled or shard.group.has_missed_writes(node):
             return Obstacle.NOT_STORING
-        if self._is_behind(number, shard, node):
-            return Obstacle.BEHIND
+        if isinstance(proof, Obstacle) and proof not in DOUBTS:
+            return proof
         open_ms = self._now_ms - replica.first_s * 1_000
-        if of_node is not None or open_ms >= _REPLACING_MS:
-            return of_node
-        if open_ms < STEADY_MS:
-            return Obstacle.UNSTEADY
-        return None if self._away <= shard.group.replicas.keys() else Obstacle.JUST_OPENED
+        if of_node is not None or open_ms < STEADY_MS:
+            return of_node or Obstacle.UNSTEADY
+        if isinstance(proof, Obstacle):
+            return proof
+        may_replace_absent = open_ms < _REPLACING_MS and not self._away <= shard.group.replicas.keys()
+        return Obstacle.JUST_OPENED if may_replace_absent else None
 
     def _has_voted(self, number: int, node: int) -> bool:
         """Return whether an election shows that a replica is open, although it has not reported the shard."""
-        return self._members[node].has_listed_shards and node not in self._replicas_of(number).unopened
-
-    def _is_behind(self, number: int, shard: Shard, node: int) -> bool:
-        """Return whether a follower lacks writes of its leader, or still stores old ones."""
-        sample = self._sample
-        leader = self._cluster.statuses.shards[number].leader
-        if sample is None or leader is None or leader == node:
+        if not self._members[node].has_listed_shards:
             return False
-        replica = shard.group.replicas[node]
-        stored_ms = _stored_ms(replica)
-        # A node that wakes up can report a shard that has moved away meanwhile. It never stores a write of it.
-        if not stored_ms and node in self._shards.disks.evidence:
-            stored_ms = replica.first_s * 1_000
-        # That write is older than the sample, so the follower has had the time to report it.
-        if 0 < stored_ms < sample.written_ms.get(number, 0) - _FOLLOWING_MS:
-            return True
-
-        of_follower, of_leader = (node, number), (leader, number)
-        if of_follower in sample.commit_indexes and len(sample.commit_indexes.get(of_leader, ())) > 1:
-            return sample.commit_indexes[of_follower][-1] < sample.commit_indexes[of_leader][0]
-
-        returned_ms = max(replica.first_s * 1_000, self._cluster.statuses.nodes[node].changed_ms)
-        if self._now_ms - returned_ms > _MAX_CATCHING_UP_MS:
-            return False
-        leader_replica = shard.group.replicas.get(leader)
-        if leader_replica is None:
-            return False
-        if replica.counts_writes and leader_replica.counts_writes:
-            return is_catching_up(sample.applied[of_follower], sample.applied[of_leader])
-        return leader_replica.fsync_s > 0 and is_catching_up(sample.fsyncs[of_follower], sample.fsyncs[of_leader])
-
-
-def _stored_ms(replica: ReplicaEvidence) -> int:
-    """Return when a replica last applied a write, or else had an fsync; 0 if it has reported neither."""
-    if replica.applied_ms:
-        return replica.applied_ms
-    # The end of its second.
-    return replica.fsync_s and replica.fsync_s * 1_000 + 999
+        return node not in self._shards.quorums.replicas_of(self._shards.evidence[number]).unopened

@@ -28,21 +28,18 @@ class Sample:
     :ivar written_ms: when each shard had last written before them.
     :ivar fsyncs: the number of fsyncs of each replica.
     :ivar applied: the number of writes that it has applied.
-    :ivar commit_indexes: the commit indexes that a watcher has reported for it, in order.
     """
 
     heard: Set[int]
     written_ms: dict[int, int]
     fsyncs: Counter[Engine]
     applied: Counter[Engine]
-    commit_indexes: dict[Engine, list[int]]
 
 
 @dataclass(frozen=True, slots=True)
 class SampleStart:
     """The counts of a ``Sampler`` at the start of a sample."""
 
-    at_ms: int
     written_ms: dict[int, int]
     fsyncs: Counter[Facet]
     applied: Counter[Engine]
@@ -55,36 +52,22 @@ class Sampler:
         self._cluster = cluster
         self._fsyncs = Counter[Facet]()
         self._applied = Counter[Engine]()
-        self._commit_indexes: list[tuple[int, Engine, int]] = []
-        """Each with the time of its report."""
 
     def start(self) -> SampleStart:
         """Begin a sample. Call ``fold`` with each window until its end."""
         written_ms = {number: shard.progress.written_ms for number, shard in self._cluster.shards.evidence.items()}
-        return SampleStart(self._cluster.time.now_ms, written_ms, self._fsyncs.copy(), self._applied.copy())
+        return SampleStart(written_ms, self._fsyncs.copy(), self._applied.copy())
 
     def fold(self, window: Window) -> None:
         """Count the window that the cluster has just folded."""
         self._fsyncs.update(compress(window.facets, window.kinds.translate(_FSYNCS)))
         for event in self._cluster.events.values():
-            if event.restated or event.is_from_replaced_process:
-                continue
-            if event.kind == "Operations":
+            if event.kind == "Operations" and not (event.restated or event.is_from_replaced_process):
                 self._applied[event.engine] += event.data["writes_ended"]
-            elif event.kind == "Position":
-                self._commit_indexes.append((window.end_ms, (event.node, event.shard), event.data["commit_index"]))
 
     def end(self, start: SampleStart, heard: Set[int]) -> Sample:
         """Return the sample from ``start`` until now."""
         fsyncs = Counter[Engine]()
         for facet, count in self._fsyncs.items():
             fsyncs[facet.nodes[0], facet.shard] += count - start.fsyncs[facet]
-        commit_indexes: dict[Engine, list[int]] = {}
-        for at_ms, engine, index in self._commit_indexes:
-            if at_ms > start.at_ms:
-                commit_indexes.setdefault(engine, []).append(index)
-        return Sample(heard, start.written_ms, fsyncs, self._applied - start.applied, commit_indexes)
-
-    def trim(self, oldest: SampleStart) -> None:
-        """Drop what only the samples before this one need."""
-        self._commit_indexes = [report for report in self._commit_indexes if report[0] > oldest.at_ms]
+        return Sample(heard, start.written_ms, fsyncs, self._applied - start.applied)
