@@ -42,6 +42,11 @@ class EndpointTests(SynchronousTestCase):
         self.assertEqual(spares(self.served, f"?at={one_dead_ms}"), LACKING)
         self.assertEqual(spares(self.cluster.exported(one_dead_ms)), LACKING)
 
+    def test_voters_that_have_not_opened_a_shard_are_missing(self) -> None:
+        cluster = ServedCluster(nodes=5, shards=3, leaders=[1], has_storage=False, voters=5)
+        cluster.write(15, 1, 2, 3)
+        self.assertEqual(spares(cluster.served()), LACKING | {"fewest": 3, "of": 5})
+
     def test_a_restarted_node_counts_as_soon_as_it_has_opened_its_shards(self) -> None:
         self.kill_node_3()
         self.cluster.start(3)

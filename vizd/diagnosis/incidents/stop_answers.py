@@ -164,7 +164,8 @@ class StopAnswers:
         advised = [first]
         # Otherwise the further obstacles don't matter. And most that are no faults end with the first one.
         if answer["can_become_yes"]:
-            advised += [obstacle for obstacle in obstacles[1:_MAX_OBSTACLES_WITH_ADVICE] if obstacle in FAULTS]
+            further = obstacles[1:_MAX_OBSTACLES_WITH_ADVICE]
+            advised += [obstacle for obstacle in further if obstacle in FAULTS or obstacle is Obstacle.MOVING]
         texts = (self._sentence(obstacle.advice, blames[obstacle]) for obstacle in advised if obstacle.advice)
         answer["advice"] = [Advice(text=text) for text in dict.fromkeys(texts)]
         return answer

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from vizd.diagnosis.incidents.tracking.problem import Problem
-from vizd.diagnosis.verdicts.stops.spares import count_spares
+from vizd.diagnosis.verdicts.stops.spares import count_spares, visible_voters
 from vizd.diagnosis.verdicts.stops.stop_judge import unopened_replicas
 from vizd.messages.stops import Spares
 from vizd.schema.messages import schema_of, summary_of
@@ -60,6 +60,7 @@ class SparesEndpoint(SlicedEndpoint):
         for problem in map(Problem.of_finding, findings):
             if problem.node is not None and problem.stops_replicas and not problem.traits.may_lose_data:
                 impaired.add((problem.node, problem.shard))
-        count = count_spares(statuses, parts.incidents.reachability(at_ms).sides, impaired)
+        voters = visible_voters(parts.insight.cluster)
+        count = count_spares(statuses, parts.incidents.reachability(at_ms).sides, impaired, voters)
         working, replicas = count.fewest or (None, None)
         return {"fewest": working, "of": replicas, "no_spare": count.no_spare, "by_partition": count.by_partition}

@@ -8,12 +8,20 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Set
 from dataclasses import dataclass, field
 
+from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.nodes.partitions import Sides
-from vizd.diagnosis.verdicts.status import PARTITIONED, UNUSED_REASONS, NodeStatus, ShardStatus, SubjectStatus
+from vizd.diagnosis.verdicts.status import (
+    NEVER_OPENED,
+    PARTITIONED,
+    UNUSED_REASONS,
+    NodeStatus,
+    ShardStatus,
+    SubjectStatus,
+)
 from vizd.diagnosis.verdicts.stops.obstacles import FAULTS, Obstacle
 from vizd.diagnosis.verdicts.stops.replica_checks import status_obstacle
 
-__all__ = ["SpareCount", "count_spares"]
+__all__ = ["SpareCount", "count_spares", "visible_voters"]
 
 
 @dataclass(slots=True)
@@ -31,12 +39,13 @@ class SpareCount:
 
 
 def count_spares(
-    statuses: Collection[SubjectStatus], sides: Sides, impaired: Set[tuple[int, int | None]]
+    statuses: Collection[SubjectStatus], sides: Sides, impaired: Set[tuple[int, int | None]], voters: int = 0
 ) -> SpareCount:
     """Count the working replicas.
 
     :param sides: those of a partition, if they are known.
     :param impaired: the node and the shard of each replica that stores no writes. ``None`` stands for all shards.
+    :param voters: the result of ``visible_voters``.
     """
     nodes = {status.node: status for status in statuses if isinstance(status, NodeStatus)}
     all_shards = (status for status in statuses if isinstance(status, ShardStatus))
@@ -52,10 +61,11 @@ def count_spares(
     for status in shards:
         usable = [node for node in status.replicas if node in running and (node, status.shard) not in impaired]
         working = _count_together(usable, status.leader, side_of)
-        size = max(len(status.replicas), usual_size)
+        known_count = max(len(status.replicas), voters)
+        size = max(known_count, usual_size)
         count.fewest = min(count.fewest or (working, size), (working, size))
         # A shard with one or two replicas never has a spare one. That is no news while all of them work.
-        least_with_spare = min(len(status.replicas), size // 2 + 2)
+        least_with_spare = min(known_count, size // 2 + 2)
         if status.writes == "yes" and working < least_with_spare:
             count.no_spare.append(status.shard)
             if len(usable) >= least_with_spare:
@@ -63,6 +73,13 @@ def count_spares(
     count.no_spare.sort()
     count.by_partition.sort()
     return count
+
+
+def visible_voters(cluster: Cluster) -> int:
+    """Return the number of members if each votes in each shard, and would report that it has one open; else 0."""
+    statuses = cluster.statuses.nodes.values()
+    do_all_vote = cluster.shards.quorums.least_size == len(statuses)
+    return len(statuses) if do_all_vote and all(status.stream != NEVER_OPENED for status in statuses) else 0
 
 
 def _is_running(status: NodeStatus) -> bool:
