@@ -6,7 +6,7 @@ from tests.support.sim import recordings as published
 from tests.support.sim.messages import Messages
 from tests.support.watch.recordings import PAIRS, played
 
-UNOPENED = "a request for a key of each shard"
+UNOPENED = "vizctl open-shards"
 FIRST_ALARMS = {
     "disk-full-at-night": (350, "Writes fail on node 0.", "free disk space"),
     "disk-full-flush-loses-keys": (180, "flush", "disk"),

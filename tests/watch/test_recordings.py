@@ -93,7 +93,7 @@ class RecordingTests(SynchronousTestCase):
             status = recording.folds.cluster.statuses.shards[shard]
             self.assertEqual((status.replicas, status.at_risk), ((node_number("node2"),), True))
             self.assertIn("nodes 0 and 1, which have restarted and not opened it again", status.writes_detail)
-        self.assertIn("Send nodes 0 and 1 a request for a key of each shard.", recording.samples[-1].advice[0])
+        self.assertIn('Run "vizctl open-shards" for nodes 0 and 1', recording.samples[-1].advice[0])
 
     def test_the_summary_says_how_writes_fail(self) -> None:
         refused = 'are answered with "not leader", and no other node serves them.'

@@ -1,6 +1,7 @@
 """A scripted cluster with a log and the HTTP API, also after a restart and as an incident file."""
 
 import random
+from typing import Any
 
 from tests.support.folds.restored import Keyframes
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster
@@ -12,13 +13,13 @@ __all__ = ["ServedCluster"]
 
 
 class ServedCluster(ScriptedCluster):
-    """Three nodes whose windows are also in a log."""
+    """By default three nodes, whose windows are also in a log."""
 
-    def __init__(self, shards: int) -> None:
+    def __init__(self, shards: int, **options: Any) -> None:
         self.log = MemoryLog("test", HOUR_MS, 1 << 30, b"an epoch", keyframe=lambda: self.folds.state_pieces())
         self.log.listen(super()._fold)
         self._term = 1
-        super().__init__(shards=shards)
+        super().__init__(shards=shards, **options)
 
     def _fold(self, window: Window) -> None:
         length_ms = window.end_ms - window.start_ms
