@@ -179,20 +179,20 @@ tests:
       # It restarts with a new log.
       - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="a", log="old", page="memory"}', values: 1x7 stale}
       - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a", log="old"}', values: 1x7 stale}
-      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a", log="new"}', values: _x8 0x280}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="a", log="new"}', values: _x8 0x30}
       # It returns at another address.
       - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="b", log="disk", page="moved"}', values: 1x7 stale}
       - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="b", log="disk"}', values: 1x7 stale}
-      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="c", log="disk"}', values: _x16 0x270}
-      # Redis loses its data, and the daemon keeps the page for an hour.
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="c", log="disk"}', values: _x16 0x22}
+      # Redis loses its data, and the daemon keeps the page until minute 6. No further hour follows.
       - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="d", log="lost", page="redis"}', values: 1x7 stale}
-      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="d", log="empty", page="redis"}', values: _x8 1x239 stale}
+      - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="d", log="empty", page="redis"}', values: _x8 1x15 stale}
       - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="d", log="lost"}', values: 1x7 stale}
-      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="d", log="empty"}', values: _x8 1x239 0x40}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="d", log="empty"}', values: _x8 1x15 0x14}
       # It dies, and the other daemon of its log has not reached Redis since before the page.
       - {series: 'norikv_vizd_page_info{job="norikv-vizd", instance="e", log="shared", page="unread"}', values: 1x7 stale}
-      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="f", log="shared"}', values: 0x290}
-      - {series: 'norikv_vizd_stale{job="norikv-vizd", instance="f"}', values: 1x290}
+      - {series: 'norikv_vizd_pages_open{job="norikv-vizd", instance="f", log="shared"}', values: 0x38}
+      - {series: 'norikv_vizd_stale{job="norikv-vizd", instance="f"}', values: 1x38}
     promql_expr_test:
       - expr: &pages 'count by (page) (ALERTS{alertname="NorikvVizdPage", alertstate="firing"})'
         eval_time: 3m
@@ -202,8 +202,7 @@ tests:
           - &redis {labels: '{page="redis"}', value: 1}
           - &unread {labels: '{page="unread"}', value: 1}
       - {expr: *pages, eval_time: 5m, exp_samples: [*memory, *redis, *unread]}
-      - {expr: *pages, eval_time: 1h1m, exp_samples: [*memory, *redis, *unread]}
-      - {expr: *pages, eval_time: 1h3m, exp_samples: []}
+      - {expr: *pages, eval_time: 6m15s, exp_samples: [*memory, *unread]}
 
   - interval: 15s
     name: the alert about a failing receiver has its name
