@@ -247,6 +247,7 @@ class ScriptedStopTests(ScriptedTests):
         self.assertEqual(self.answers().about({3})["answer"], "yes")
         self.cluster.send(self.cluster.election(1, 1, 3))
         self.assertEqual(self.answers().about({3})["reason"], "The elections of shard 1 have not settled.")
+        self.assertRegex(advice_of(self.answers().about({3})), "^Ask again in 10 s. If node 3 causes this")
         self.cluster.write(11, 1, 2, 3)
         self.assertEqual(self.answers().about({3})["answer"], "yes")
 

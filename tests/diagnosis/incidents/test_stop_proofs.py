@@ -232,6 +232,6 @@ class RecordedTests(ScriptedTests):
         self.assertEqual(answer["answer"], "no")
         self.assertEqual(
             advice_of(answer),
-            "If node 0 causes this, as by a slow link, stopping it can bring the writes back: the other replicas have"
+            "If node 0 causes this, as by a slow link, stopping it can help: the other replicas have"
             " caught up, and are a majority. If another node causes it, this stop makes it worse.",
         )

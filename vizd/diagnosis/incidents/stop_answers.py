@@ -32,8 +32,8 @@ _RESTART_CONDITIONS = (
     " directory."
 )
 _STOP_OF_CAUSE = (
-    "If {node} [causes|cause] this, as by a slow link, stopping [it|them] can bring the writes back: the other replicas"
-    " have caught up, and are a majority. If another node causes it, this stop makes it worse."
+    "If {node} [causes|cause] this, as by a slow link, stopping [it|them] can help: the other replicas have"
+    " caught up, and are a majority. If another node causes it, this stop makes it worse."
 )
 
 
@@ -158,15 +158,18 @@ class StopAnswers:
         answer["shards"] = sorted(set().union(*(blame.shards for blame in blames.values())))
         answer["can_become_yes"] = first is not Obstacle.TOO_FEW_REPLICAS
         # The daemon can't tell which node holds up such a shard, but the operator may know.
-        if blames.keys() <= UNSETTLED and Obstacle.AT_RISK in blames and judgement.have_others_proof:
-            answer["advice"] = [Advice(text=self._sentence(_STOP_OF_CAUSE, Blame(set(nodes))))]
+        if blames.keys() <= UNSETTLED and judgement.have_others_proof:
+            of_cause = self._sentence(_STOP_OF_CAUSE, Blame(set(nodes)))
+            # Elections mostly settle by themselves. An incident may end only with this stop.
+            texts = [first.advice, of_cause] if first is Obstacle.ELECTING else [of_cause]
+            answer["advice"] = [Advice(text=text) for text in texts]
             return answer
         advised = [first]
         # Otherwise the further obstacles don't matter. And most that are no faults end with the first one.
         if answer["can_become_yes"]:
             further = obstacles[1:_MAX_OBSTACLES_WITH_ADVICE]
             advised += [obstacle for obstacle in further if obstacle in FAULTS or obstacle is Obstacle.MOVING]
-        texts = (self._sentence(obstacle.advice, blames[obstacle]) for obstacle in advised if obstacle.advice)
+        texts = [self._sentence(obstacle.advice, blames[obstacle]) for obstacle in advised if obstacle.advice]
         answer["advice"] = [Advice(text=text) for text in dict.fromkeys(texts)]
         return answer
 
