@@ -16,7 +16,7 @@ from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.processes.vizctl import VizctlCase
 from tests.support.web.served_log import serve_file, serve_log
 from vizd.cli.main import vizctl
-from vizd.cli.spreadsheet import csv_line, event_row
+from vizd.cli.spreadsheet import EVENT_COLUMNS, csv_line, event_line, event_row
 from vizd.client.publisher import Publisher
 from vizd.incident_file.chunks import MAX_BODY_BYTES, find_chunks, write_chunk
 from vizd.incident_file.writer import IncidentWriter
@@ -37,6 +37,11 @@ class CellTests(SynchronousTestCase):
 
 
 class EventRowTests(SynchronousTestCase):
+    def test_the_fast_line_of_an_event_is_that_of_the_csv_module(self) -> None:
+        for value in (None, "", "a,b", 'a"b', "a\r\nb", "=1", "12", " ", 0, 1, True, 1.0, -0.0, 1e300, 2**64 - 1):
+            row = {"time": value, "cause": value, "unknown": value}
+            self.assertEqual(event_line(row), csv_line(map(row.get, EVENT_COLUMNS)), value)
+
     def test_the_text_names_the_publisher_if_the_leader_is_reported_by_a_hash(self) -> None:
         event = event_json("Raft.LeaderElected", publisher=2, term=3, node=987_654_321)
         row = event_row(event, {2: "db-2"}, lambda node: f"N{node}")

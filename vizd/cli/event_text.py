@@ -70,7 +70,7 @@ def event_class_of(event: Mapping[str, Any]) -> EventClass | None:
 
 
 def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping[str, Any]:
-    """Return a copy of the event, in which its publisher replaces the two wrong node numbers that NoriKV sends.
+    """Return the event, or a copy in which its publisher replaces the two wrong node numbers that NoriKV sends.
 
     NoriKV reports an elected leader by a hash that is not the number of a node, and the log of a Raft group reports
     node 0. In both cases the node that is meant has published the event.
@@ -83,6 +83,8 @@ def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping
         data = {**data, "kind": {**data["kind"], "node": publisher}}
     elif data.get("node") == 0 and 0 not in known:
         data = {**data, "node": publisher}
+    else:
+        return event
     return {**event, "event": {**event["event"], "data": data}}
 
 
@@ -104,7 +106,7 @@ def event_text(event: Mapping[str, Any], name_of: NameOf) -> str:
     fields = fields_of(event)
     fields["publisher"] = event["node"]
     parts = (*template.text, template.separator, *template.value)
-    return escape_unprintable("".join(_part_text(part, fields, name_of) for part in parts))
+    return escape_unprintable("".join([_part_text(part, fields, name_of) for part in parts]))
 
 
 def event_text_with_reporter(event: Mapping[str, Any], name_of: NameOf) -> str:

@@ -86,8 +86,7 @@ class LastEvents:
                 output.print_history_gap(item["gap"], from_ms)
             elif "events" in item:
                 self._history_to_ms = item["window_start"] + 1
-                for event in item["events"]:
-                    output.print_event(event)
+                output.print_events(item["events"])
             else:
                 output.warn_if_events_are_missing(item)
                 if item["total_events"] < count:

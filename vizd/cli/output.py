@@ -17,7 +17,7 @@ from rich.console import Console
 from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text_with_reporter, subject_text, with_known_nodes
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH, is_shell_command
 from vizd.cli.missing_text import lost_text, unrecorded_text
-from vizd.cli.spreadsheet import csv_line, event_row, gap_row
+from vizd.cli.spreadsheet import csv_line, event_line, event_row, gap_row
 from vizd.cli.table_text import list_lines, next_steps, padded, wrapped_rows
 from vizd.cli.text import wrap
 from vizd.cli.times import TIME_OF_DAY, DaemonClock, with_span
@@ -69,15 +69,11 @@ class Output:
 
     def print_json(self, item: Any) -> None:
         """Print a line of JSON. If standard output can't encode one of its characters, the line is escaped to ASCII."""
-        text = msgspec.json.encode(item).decode()
-        # JSON allows some characters that could control the terminal.
-        if not text.isprintable():
-            text = "".join(map(_escape_for_json, text))
-        try:
-            text.encode(sys.stdout.encoding or "ascii")
-        except UnicodeEncodeError:
-            text = json.dumps(json.loads(text), ensure_ascii=True, separators=(",", ":"))
-        click.echo(text)
+        click.echo(_json_line(item))
+
+    def print_json_lines(self, items: Iterable[Any]) -> None:
+        """As ``print_json`` for each item, with one write."""
+        click.echo("".join(f"{_json_line(item)}\n" for item in items), nl=False)
 
     def print_csv_header(self) -> None:
         """Print the first line of CSV, if the output is CSV."""
@@ -90,14 +86,16 @@ class Output:
         # As bytes, so that it is UTF-8 whatever the encoding of standard output is.
         click.echo(line.encode(), nl=False)
 
-    def print_event(self, event: Mapping[str, Any]) -> None:
-        """Print an event as one line of text, JSON or CSV."""
+    def print_events(self, events: Iterable[Mapping[str, Any]]) -> None:
+        """Print each event as one line of text, JSON or CSV, with one write."""
         if self.csv_columns:
-            self.print_csv_row(event_row(event, self.node_names, self.node_name))
+            lines = (event_line(event_row(event, self.node_names, self.node_name)) for event in events)
+            click.echo("".join(lines).encode(), nl=False)
         elif self.is_json:
-            self.print_json(event)
+            self.print_json_lines(events)
         else:
-            click.echo(self._event_line(with_known_nodes(event, self.node_names)))
+            lines = (self._event_line(with_known_nodes(event, self.node_names)) + "\n" for event in events)
+            click.echo("".join(lines), nl=False)
 
     def _event_line(self, event: Mapping[str, Any]) -> str:
         """Return the time, the type, the subject and the text of an event, in columns."""
@@ -275,6 +273,18 @@ def _gap_text(gap: Mapping[str, Any]) -> str:
     if gap.get("events") is None:
         return f"missing{span}: unknown number of events"
     return f"missing{span}: {gap['events']:,} events in {gap['windows']:,} windows"
+
+
+def _json_line(item: Any) -> str:
+    text = msgspec.json.encode(item).decode()
+    # JSON allows some characters that could control the terminal.
+    if not text.isprintable():
+        text = "".join(map(_escape_for_json, text))
+    try:
+        text.encode(sys.stdout.encoding or "ascii")
+    except UnicodeEncodeError:
+        return json.dumps(json.loads(text), ensure_ascii=True, separators=(",", ":"))
+    return text
 
 
 def _escape_for_json(character: str) -> str:

@@ -9,6 +9,7 @@ import io
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from typing import Any
 
 from vizd.cli.event_text import NameOf, event_text, fields_of, kind_of, with_known_nodes
@@ -24,6 +25,7 @@ __all__ = [
     "INCIDENT_COLUMNS",
     "NOTIFICATION_COLUMNS",
     "csv_line",
+    "event_line",
     "event_row",
     "gap_row",
     "incident_row",
@@ -34,6 +36,7 @@ _COMMON_COLUMNS = ("time", "publisher", "publisher_name", "type", "kind", "shard
 _FIELD_COLUMNS = [field.name for kind in KINDS for field in kind.all_fields]
 EVENT_COLUMNS = tuple(dict.fromkeys([*_COMMON_COLUMNS, *_FIELD_COLUMNS]))
 """The common columns, and one for each field of any kind of event. Fields with the same name share a column."""
+_EVENT_INDEXES = {name: index for index, name in enumerate(EVENT_COLUMNS)}
 INCIDENT_COLUMNS = (
     "id",
     "severity",
@@ -134,6 +137,32 @@ def csv_line(values: Iterable[Any]) -> str:
     line = io.StringIO()
     csv.writer(line).writerow(map(_cell, values))
     return line.getvalue()
+
+
+def event_line(row: Mapping[str, Any]) -> str:
+    """Return the ``csv_line`` of an ``event_row``. It is faster, because it skips the many columns without a value."""
+    cells = [""] * len(EVENT_COLUMNS)
+    for name, value in row.items():
+        index = _EVENT_INDEXES.get(name)
+        if index is not None and value is not None:
+            cells[index] = _cell_text(value)
+    return ",".join(cells) + "\r\n"
+
+
+def _cell_text(value: Any) -> str:
+    """Return a cell as it is in a line of ``csv_line``."""
+    if type(value) is int and abs(value) <= _MAX_EXACT_NUMBER:
+        return str(value)
+    return _quoted_text(value) if isinstance(value, str) else _quoted(value)
+
+
+def _quoted(value: Any) -> str:
+    text = str(_cell(value))
+    return '"' + text.replace('"', '""') + '"' if "," in text or '"' in text else text
+
+
+_quoted_text = lru_cache(maxsize=4_096)(_quoted)
+"""Most texts repeat, and the checks for a formula take longer than all else."""
 
 
 def _cell(value: Any) -> Any:

@@ -1,6 +1,7 @@
 """Turns the daemon's timestamps into the form that ``vizctl`` prints: ISO 8601 in UTC, with milliseconds."""
 
 from datetime import UTC, datetime
+from functools import lru_cache
 
 __all__ = ["MAX_MS", "time_text"]
 
@@ -19,5 +20,10 @@ def time_text(ms: int | None) -> str:
     if not 0 <= ms <= MAX_MS:
         return f"{ms} ms"
     seconds, milliseconds = divmod(ms, 1_000)
-    moment = datetime.fromtimestamp(seconds, UTC)
-    return f"{moment:%Y-%m-%dT%H:%M:%S}.{milliseconds:03d}Z"
+    return f"{_second_text(seconds)}.{milliseconds:03d}Z"
+
+
+# Consecutive events mostly have the same second, and formatting it is the slow part.
+@lru_cache(maxsize=64)
+def _second_text(seconds: int) -> str:
+    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%S}"

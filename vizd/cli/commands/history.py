@@ -130,8 +130,7 @@ async def _print_items(
                 # Without --from, the bar starts at the first batch.
                 bar_start_ms = bar_start_ms or item["window_start"]
                 update_progress(item["window_start"], bar_start_ms, bar_end_ms)
-                for event in item["events"]:
-                    output.print_event(event)
+                output.print_events(item["events"])
             else:
                 totals = item
     return totals

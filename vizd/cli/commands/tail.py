@@ -224,8 +224,7 @@ class _StreamPrinter:
     async def _print_events(self, events: Sequence[Event]) -> None:
         if events:
             await self._renew_names(events)
-        for event in events:
-            self._output.print_event(event)
+        self._output.print_events(events)
         sys.stdout.flush()
 
     async def _renew_names(self, events: Sequence[Event]) -> None:
