@@ -77,8 +77,13 @@ ALLOWED_PACKAGES = {
     "cli": ("client", "events", "messages.stops", "messages.notifications",
             "incident_file", "sim", "watch", "wire",
             "diagnosis.notify.message", "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
+            "diagnosis.findings.rules", "stream.filter",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
             "diagnosis.verdicts.phrases", "util.name_hints", "util.printable", "util.time_units", "util.waiting_write"),
+    "cli/workbench": ("cli", "client", "events", "incident_file", "daemon.loaded_file", "eventlog.window",
+                      "state.coverage", "stream.filter", "stream.history", "stream.position", "diagnosis.availability",
+                      "diagnosis.engines", "diagnosis.verdicts.phrases", "diagnosis.verdicts.storage.span",
+                      "util.printable"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
@@ -113,6 +118,7 @@ ALLOWED_DEPENDENCIES = {
     "incident_file": ("msgpack", "msgspec", "zope.interface", "zstandard"),
     "diagnosis/notify": ("apprise", "httpx", "msgspec", "requests", "twisted", "urllib3"),
     "cli": ("click", "grpc", "msgspec", "rich"),  # gRPC only for a type.
+    "cli/workbench": ("click", "duckdb", "msgspec"),
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
     "sim": (),
 }

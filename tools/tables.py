@@ -54,6 +54,13 @@ def _list_item(headings: Sequence[object], row: Sequence[object]) -> str:
     return "".join([f"- {subject}\n", *nested])
 
 
+_NOT_SENT_BY_NORIKV = (
+    *("Compaction.Scheduled", "Compaction.Progress", "Compaction.GuardRebalance"),
+    *("Raft.VoteReq", "Raft.VoteGranted", "Raft.StepDown", "Shard", "Cache"),
+)
+"""The types and kinds that NoriKV declares, and never emits."""
+
+
 def _events() -> Rows:
     yield "kind", "fields", "class", "key"
     for event_type in TYPES:
@@ -62,6 +69,7 @@ def _events() -> Rows:
         for kind in event_type.kinds:
             name, fields = (str(kind), kind.fields) if kind.name else (f"**{kind}**", event_type.fields)
             mark = " ⚠" if kind.is_warning else ""
+            mark += " †" if str(kind) in _NOT_SENT_BY_NORIKV or event_type.name in _NOT_SENT_BY_NORIKV else ""
             yield name + mark, _event_fields(fields), kind.event_class.value, _key(kind)
 
 

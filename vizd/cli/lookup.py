@@ -19,6 +19,7 @@ __all__ = [
     "daemon_now_ms",
     "distinct_labels",
     "load_node_names",
+    "read_gaps_and_totals",
     "read_labels",
     "read_node_names",
     "read_state_without_events",
@@ -26,6 +27,7 @@ __all__ = [
     "resolve_at",
     "resolve_span",
     "resolve_time",
+    "span_at",
     "with_log_length",
 ]
 
@@ -43,9 +45,16 @@ async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[
 
 async def read_totals(api: Api, from_ms: int, to_ms: int | None, nodes: Iterable[int | str] = ()) -> dict[str, Any]:
     """Return the last item of a history without events, which says what a range lacks."""
-    history = api.history(from_ms=from_ms, to_ms=to_ms, nodes=nodes, types=("shard",), shards=(MAX_ID,))
-    items = [item async for item in history]
+    items = await read_gaps_and_totals(api, from_ms, to_ms, nodes)
     return items[-1]
+
+
+async def read_gaps_and_totals(
+    api: Api, from_ms: int, to_ms: int | None, nodes: Iterable[int | str] = ()
+) -> list[dict[str, Any]]:
+    """Return all items of a history without events."""
+    history = api.history(from_ms=from_ms, to_ms=to_ms, nodes=nodes, types=("shard",), shards=(MAX_ID,))
+    return [item async for item in history]
 
 
 # Times.
@@ -96,6 +105,11 @@ async def resolve_span(api: Api, start: Time | None, end: Time | None) -> tuple[
     needs_now = any(time is not None and time.kind != "fixed" for time in (start, end))
     # A fixed time ignores ``now_ms``, so any value will do for it.
     now_ms = await daemon_now_ms(api) if needs_now else 0
+    return span_at(now_ms, start, end)
+
+
+def span_at(now_ms: int, start: Time | None, end: Time | None) -> tuple[int | None, int | None]:
+    """As ``resolve_span``, if the present time is known."""
     from_ms = None
     to_ms = None
     if start is not None:

@@ -9,6 +9,7 @@ import click
 from vizd import __version__
 from vizd.cli.commands.ack import ack
 from vizd.cli.commands.availability import availability
+from vizd.cli.commands.check import check
 from vizd.cli.commands.findings import findings
 from vizd.cli.commands.forget import forget
 from vizd.cli.commands.history import history
@@ -21,9 +22,11 @@ from vizd.cli.commands.report import report
 from vizd.cli.commands.shards import shards
 from vizd.cli.commands.silence import silence
 from vizd.cli.commands.simulate import simulate
+from vizd.cli.commands.sql import sql
 from vizd.cli.commands.state import state
 from vizd.cli.commands.stats import stats
 from vizd.cli.commands.status import ExitStatus, status
+from vizd.cli.commands.summary import summary
 from vizd.cli.commands.tail import tail
 from vizd.cli.commands.top import top
 from vizd.cli.commands.watch import watch
@@ -37,7 +40,7 @@ __all__ = ["main", "vizctl"]
 _COMMANDS_BY_JOB = {
     "See the cluster": (top, status, shards, state, findings, tail, stats),
     "Look into the past": (incidents, report, history, notifications, availability),
-    "Save and open a run": (export, open_command),
+    "Analyse and test a run": (check, summary, sql, export, open_command),
     "Operate": (ack, silence, ok_to_stop, forget, notify_test),
     "Publish events": (watch, simulate, replay),
 }
@@ -110,9 +113,12 @@ def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
         hint = name_hint(error.option_name, long_options)
         text = f"no such option {error.option_name!r}: {hint}"
     if isinstance(error, click.UsageError) and error.ctx:
+        takes_files = any("--file" in parameter.opts for parameter in error.ctx.command.params)
+        if takes_files and text.startswith("Got unexpected extra argument"):
+            text += "; to read a file, use --file FILE"
         text += f" (see {error.ctx.command_path} --help)"
     # A monitoring script would take click's status 2 for a critical problem of the cluster.
-    if _command_name() in (status.name, ok_to_stop.name):
+    if _command_name() in (status.name, check.name, ok_to_stop.name):
         exit_with_error(text, ExitStatus.UNKNOWN.value)
     exit_with_error(text, error.exit_code)
 

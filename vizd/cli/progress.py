@@ -1,4 +1,4 @@
-"""The progress bar of the commands that work through a span of time: ``history``, ``export`` and ``replay``.
+"""The progress bar of the commands that work through a span of time, such as ``history``, ``export`` and ``sql``.
 
 It is drawn on standard error, and disappears at the end.
 """

@@ -89,7 +89,7 @@ def watched_note(url: str) -> str:
     """Return the note below a table with watched nodes. It links to the manual of the daemon at ``url``."""
     return (
         "Storage measurements are not available for watched nodes."
-        f" Add the Rust publisher: {url}/static/manual/connecting-a-node.html"
+        f" Add the Rust publisher: {url.rstrip('/')}/static/manual/connecting-a-node.html"
     )
 
 

@@ -23,6 +23,7 @@ __all__ = [
     "Time",
     "parse_duration_ms",
     "with_span",
+    "with_span_options",
 ]
 
 # The parts of a ``time_text`` such as 2026-01-31T12:00:00.000Z.
@@ -182,6 +183,16 @@ TIME_TYPE = _TimeType(_parse_time, "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z
 """The type of an option with a ``Time``."""
 START_TYPE = _TimeType(_parse_start, "22:00 (UTC), 2026-01-31T22:00:00+01:00, or a duration from now such as 2h")
 """The same for a time in the future."""
+
+
+def with_span_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add ``--from`` and ``--to`` for a range of the log. The command receives them as ``start`` and ``end``."""
+    start_help = "start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+    with_start = click.option("--from", "start", type=TIME_TYPE, metavar="TIME", help=start_help)
+    with_end = click.option(
+        "--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [newest stored]"
+    )
+    return with_start(with_end(command))
 
 
 def with_span(text: str, from_ms: int | None, to_ms: int | None) -> str:

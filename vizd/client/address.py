@@ -21,11 +21,13 @@ class Address:
     :ivar url: such as ``http://127.0.0.1:9090``. It can have a path, but no user name, query or fragment.
     :ivar token: never part of ``repr`` or of an error message.
     :ivar ca: PEM file with the CA of the daemon's certificate; ``None``: Python's CAs, or ``SSL_CERT_FILE``.
+    :ivar socket_path: a Unix socket to which the client connects instead of the host of ``url``.
     """
 
     url: str
     token: Token | None = field(default=None, repr=False)
     ca: str | Path | None = None
+    socket_path: Path | None = None
 
     def __post_init__(self) -> None:
         """:raises ValueError: the URL is invalid, or it is ``https`` and ``ca`` cannot be read."""

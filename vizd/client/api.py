@@ -46,6 +46,7 @@ class Api:
         ca: str | Path | None = None,
         timeout_s: float = 10.0,
         on_wait: Callable[[], None] | None = None,
+        socket_path: Path | None = None,
     ) -> None:
         """
         :param url: such as ``http://127.0.0.1:9090``.
@@ -54,9 +55,10 @@ class Api:
         :param timeout_s: the maximum time to connect, and to wait for the next bytes of an answer, in seconds. A
             costly request waits longer, for as long as the daemon answers ``/health`` within this time.
         :param on_wait: is called after each such answer.
+        :param socket_path: a Unix socket to connect to instead of the host of ``url``.
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
-        self.address = Address(url, token, ca)
+        self.address = Address(url, token, ca, socket_path)
         self._http = HttpClient(
             self.address,
             timeout_s=timeout_s,

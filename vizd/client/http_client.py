@@ -60,10 +60,16 @@ class HttpClient:
         self._max_line_bytes = max_line_bytes
         # For http the context is never used. Without one, httpx would take the time to load all authorities.
         tls = address.tls() or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        socket_path = str(address.socket_path) if address.socket_path else None
+        transport = httpx.AsyncHTTPTransport(verify=tls, trust_env=False, uds=socket_path)
+        # On a Unix socket, compression would only cost time.
+        headers = {"Accept-Encoding": "identity"} if socket_path else {}
         # ``Address`` does not make the checks of httpx, because a WebSocket client can use some of these URLs.
         with _refusing_invalid_url(address.url):
             # Proxies from the environment are not used, because they could read the token.
-            self._http = httpx.AsyncClient(base_url=address.url, verify=tls, timeout=timeout_s, trust_env=False)
+            self._http = httpx.AsyncClient(
+                base_url=address.url, transport=transport, headers=headers, timeout=timeout_s, trust_env=False
+            )
 
     async def close(self) -> None:
         """Close all connections."""

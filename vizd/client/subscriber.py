@@ -12,8 +12,10 @@
 import asyncio
 import contextlib
 import logging
+from dataclasses import replace
 from http import HTTPStatus
-from typing import Any, cast
+from pathlib import Path
+from typing import Any, Self, cast
 from urllib.parse import parse_qs, parse_qsl, urlencode, urlsplit
 
 from websockets.asyncio.client import ClientConnection, connect
@@ -207,6 +209,11 @@ class Subscriber(Follower):
     _wait_ended: asyncio.Event | None = None
     """Ends the newest wait before a reconnect."""
 
+    def use_socket(self, socket_path: Path) -> Self:
+        """Connect to a Unix socket instead of the host of the URL. Call it before the first connection."""
+        self._address = replace(self._address, socket_path=socket_path)
+        return self
+
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
         attempt = self._new_attempt(query, headers, restores_query=True)
         try:
@@ -233,6 +240,8 @@ class Subscriber(Follower):
         return _Connection(socket)
 
     def _new_attempt(self, query: str, headers: dict[str, str], *, restores_query: bool) -> _Connect:
+        socket_path = self._address.socket_path
+        socket_options = {"unix": True, "path": str(socket_path)} if socket_path else {}
         return _Connect(
             self._address.websocket_url,
             query,
@@ -246,6 +255,7 @@ class Subscriber(Follower):
             ping_interval=None,  # ``_Connection`` sends the pings.
             max_size=MAX_MESSAGE_BYTES,
             max_queue=MAX_WAITING_MESSAGES,
+            **socket_options,
         )
 
     def _connection_error(self, attempt: _Connect, error: Exception, *, has_token: bool) -> DaemonError:

@@ -44,6 +44,7 @@ class FileContent:
     :ivar header: ``None``: the file has no folds (the saved results of its daemon), or its header is damaged.
     :ivar incident_id: that of the incident for which the file was saved, if it names one.
     :ivar log: the complete blocks of windows. A block is an ``index`` chunk with the ``windows`` chunks after it.
+    :ivar log_chunks: the ``windows`` chunks of these blocks.
     :ivar keyframes: the pieces of the saved folds, by position and part.
     :ivar accounts: the notifications about each incident, by its id.
     :ivar chunks: the chunks from which a file without folds is loaded; ``None`` where some are missing.
@@ -55,6 +56,7 @@ class FileContent:
         self.header: LogHeader | None = None
         self.incident_id: str | None = None
         self.log = FileLog(bytes(EPOCH_BYTES), START)
+        self.log_chunks: list[PackedChunk] = []
         self.keyframes: dict[Position, dict[str, list[bytes]]] = defaultdict(lambda: defaultdict(list))
         self.accounts: dict[str, Account] = {}
         self.chunks: list[PackedChunk | None] = []
@@ -63,6 +65,11 @@ class FileContent:
         self._open_block: OpenBlock | None = None
         """The block whose index has been read, until all its chunks of windows have followed."""
         self._facets = Facets()
+
+    @property
+    def has_end(self) -> bool:
+        """Whether the last chunk of a complete file has been read."""
+        return any(chunk is not None and chunk.head.kind == "end" for chunk in self.chunks)
 
     def use_memory(self, size_bytes: int) -> None:
         """Count memory that is kept for this file.
@@ -142,6 +149,7 @@ class FileContent:
         self._open_block = None
         header = block.make_header(self.log.latest_ms)
         self.log.add_block(header, block.make_unpacker(header))
+        self.log_chunks += block.chunks
         # Its chunks have been counted already.
         self.use_memory(header.memory_bytes - block.packed_bytes)
 

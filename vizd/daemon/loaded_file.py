@@ -5,6 +5,7 @@ file. If it has none, because an earlier version wrote it or they are damaged, n
 ``rebuilt_log``.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import BinaryIO
 
@@ -17,7 +18,7 @@ from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.window import Position
 from vizd.events.simulations import is_simulated
 from vizd.folds import Folds, Settings
-from vizd.incident_file.chunks import MAX_FILE_BYTES
+from vizd.incident_file.chunks import MAX_FILE_BYTES, PackedChunk
 from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader, open_source
 from vizd.incident_file.stored import FOLD_PARTS, LogHeader, StoredFolds, start_timeline
@@ -29,12 +30,14 @@ from vizd.state.newest.projection import Projection
 from vizd.state.silences import SILENCES_PART
 from vizd.state.timeline.keyframe import RECORD_PARTS, TIMELINE_PART
 
-__all__ = ["LoadedFile", "load", "load_path"]
+__all__ = ["LoadedFile", "load", "load_path", "load_stream"]
 
 _EVENTS_PER_STEP = 500
 """Folding so many takes a few milliseconds."""
 _EVENTS_PER_WINDOW = 10
 """A window itself costs about as much as so many events."""
+_LONGEST_WINDOW_MS = 1_500
+"""A window without events lasts a second, or a little more."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,12 +47,27 @@ class LoadedFile:
     :ivar folds: as they were at the end of the log, with the default settings if the file has none.
     :ivar info: its time range and its damage, for clients.
     :ivar stored_folds: the folds as the file contains them, for another export; ``None`` if it has no usable ones.
+    :ivar log_chunks: the ``windows`` chunks that ``log`` reads; empty if it was rebuilt from the events.
+    :ivar is_start_lost: its daemon had deleted the start of the range that was to be exported; ``None``: not known.
+    :ivar is_cut_off: its end is missing.
     """
 
     log: FileLog
     folds: Folds
     info: FileInfo
     stored_folds: StoredFolds | None
+    log_chunks: Sequence[PackedChunk]
+    is_start_lost: bool | None
+    is_cut_off: bool
+
+    def lacks_start(self, from_ms: int | None) -> bool:
+        """Return whether a range begins before the file. ``None`` or 0 stands for all that was meant to be exported."""
+        has_earlier_windows = self.log.oldest.end_ms is not None
+        if not from_ms:
+            return has_earlier_windows and self.is_start_lost is not False
+        # An export from this time has begun with the first window that starts after it.
+        margin_ms = _LONGEST_WINDOW_MS if has_earlier_windows and not self.is_start_lost else 0
+        return from_ms < self.info.from_ms - margin_ms
 
     @property
     def memory_bytes(self) -> int:
@@ -64,14 +82,19 @@ def load_path(name: str) -> LoadedFile:
     :raises OSError: the file cannot be read.
     """
     with open_source(name) as file:
-        steps = load(file)
-        while True:
-            try:
-                next(steps)
-            except StopIteration as done:
-                # The generator has ended, and this is its result.
-                loaded: LoadedFile = done.value
-                return loaded
+        return load_stream(file)
+
+
+def load_stream(file: BinaryIO) -> LoadedFile:
+    """As ``load_path``, for a file that is open."""
+    steps = load(file)
+    while True:
+        try:
+            next(steps)
+        except StopIteration as done:
+            # The generator has ended, and this is its result.
+            loaded: LoadedFile = done.value
+            return loaded
 
 
 def load(file: BinaryIO, max_bytes: int = MAX_FILE_BYTES) -> Steps[LoadedFile]:
@@ -120,7 +143,10 @@ def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
     log = yield from rebuild_log(content, folds)
     folds.incidents.flush()
     _trim_to_log(folds, log)
-    return LoadedFile(log, folds, _file_info(log, folds, content, exact=False), stored_folds=None)
+    info = _file_info(log, folds, content, exact=False)
+    return LoadedFile(
+        log, folds, info, stored_folds=None, log_chunks=(), is_start_lost=False, is_cut_off=not content.has_end
+    )
 
 
 def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
@@ -159,7 +185,10 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     _trim_to_log(folds, log)
     if position.seq == log.head.seq:
         folds.incidents.flush()
-    return LoadedFile(log, folds, _file_info(log, folds, content, exact=header.exact), stored_folds)
+    info = _file_info(log, folds, content, exact=header.exact)
+    return LoadedFile(
+        log, folds, info, stored_folds, content.log_chunks, header.is_start_lost, is_cut_off=not content.has_end
+    )
 
 
 def _find_stored_folds(content: FileContent) -> StoredFolds:

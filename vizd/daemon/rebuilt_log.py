@@ -19,9 +19,9 @@ from vizd.incident_file.chunks import NotAnIncident, PackedChunk
 from vizd.incident_file.decoded_size import decoded_bytes
 from vizd.incident_file.inferred import FileCoverage, FileEvent, FileWindow, InferredWindows
 from vizd.incident_file.log import FileLog
+from vizd.incident_file.stored import STATE_EVERY_EVENTS
 from vizd.state.newest.keyframe import encode_view
 from vizd.state.newest.projection import Projection
-from vizd.web.file_export import STATE_EVERY_EVENTS
 
 __all__ = ["compress_keyframe", "rebuild_log"]
 

@@ -20,7 +20,7 @@ from vizd.folds import Settings
 from vizd.state.newest.view import View
 from vizd.state.timeline.fold import Timeline
 
-__all__ = ["FOLD_PARTS", "Index", "LogHeader", "Ms", "Piece", "StoredFolds", "start_timeline"]
+__all__ = ["FOLD_PARTS", "STATE_EVERY_EVENTS", "Index", "LogHeader", "Ms", "Piece", "StoredFolds", "start_timeline"]
 
 Ms = Annotated[int, msgspec.Meta(ge=0, le=253_402_300_799_999)]
 """A time up to the end of the year 9999."""
@@ -28,6 +28,8 @@ FOLD_PARTS = ("coverage", "insight", "incidents")
 """The parts of a keyframe that cannot be computed from the windows of a file, because they depend on earlier ones."""
 StoredFolds = tuple[Position, Mapping[str, Iterable[bytes]]]
 """A position, and the pieces of ``FOLD_PARTS`` there. Later releases have added ``storage`` and ``silences``."""
+STATE_EVERY_EVENTS = 100_000
+"""The file has a state after about this many events, so that the state at any time is quick to compute."""
 _LONG_BEFORE_MS = 120_000
 """``start_timeline`` puts its events this long before the file: more than the widest record of a timeline covers."""
 
@@ -39,12 +41,15 @@ class LogHeader(msgspec.Struct, frozen=True):
     :ivar before: the position before the first window.
     :ivar settings: the options of the daemon that has made the file.
     :ivar exact: the stored folds are those of a daemon. Otherwise they were inferred from a file that had only events.
+    :ivar is_start_lost: the daemon had deleted windows at the start of the requested range. ``None`` in the files of
+        releases up to 3.1.0.
     """
 
     epoch: Annotated[bytes, msgspec.Meta(min_length=8, max_length=8)]
     before: Position
     settings: Settings
     exact: bool
+    is_start_lost: bool | None = None
 
 
 class Piece(msgspec.Struct, array_like=True):

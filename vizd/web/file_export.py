@@ -19,7 +19,7 @@ from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import START, Gap, Page, PageLimits, Position, Window
 from vizd.folds import Folds
 from vizd.incident_file.chunks import Writable
-from vizd.incident_file.stored import Index, LogHeader, Piece, StoredFolds, start_timeline
+from vizd.incident_file.stored import STATE_EVERY_EVENTS, Index, LogHeader, Piece, StoredFolds, start_timeline
 from vizd.incident_file.writer import CHUNK_BYTES, IncidentWriter
 from vizd.state.newest.keyframe import encode_view
 from vizd.state.newest.view import View
@@ -31,13 +31,11 @@ from vizd.stream.history import end_of_range
 from vizd.web.parts import DaemonParts
 from vizd.web.read_slots import Rank
 
-__all__ = ["STATE_EVERY_EVENTS", "NoWindows", "write_file"]
+__all__ = ["NoWindows", "write_file"]
 
 Wait = Callable[[], Awaitable[object]]
 """Waits until the next slice may be written."""
 
-STATE_EVERY_EVENTS = 100_000
-"""The file has a state after about this many events, so that the state at any time is quick to compute."""
 _MAX_ATTEMPTS = 5
 """How many first windows are tried. The log may delete one while the state before it is computed."""
 _NODES_PER_SLICE = 50
@@ -80,10 +78,14 @@ async def write_file(
 
 
 class _Start(NamedTuple):
-    """The state before the first window of a file, and the start of that window."""
+    """The state before the first window of a file, and the start of that window.
+
+    :ivar is_late: the time span had earlier windows, which the log has deleted or can't export.
+    """
 
     state: View
     first_ms: int
+    is_late: bool
 
 
 async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None, wait: Wait, rank: Rank) -> _Start:
@@ -111,10 +113,12 @@ async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None
         was_deleted_meanwhile = page.gap is not None and page.gap.reason == "trimmed"
         if was_deleted_meanwhile:
             continue
+        skips_windows = position != log.position_before_ms(from_ms or 0)
+        is_late = skips_windows or trimmed_gap(log, from_ms or 0, to_ms) is not None
         if page.windows:
-            return _Start(state, page.windows[0].start_ms)
+            return _Start(state, page.windows[0].start_ms, is_late)
         # The first window is unreadable, so the end of the one before it stands for its start.
-        return _Start(state, position.end_ms or 0)
+        return _Start(state, position.end_ms or 0, is_late)
     raise NoWindows("the log has no window of this time span")
 
 
@@ -190,6 +194,7 @@ class _Export:
         self._blocks = _BlockWriter(writer)
         self._first_state = start.state
         self._first_ms = start.first_ms
+        self._is_start_lost = start.is_late
         self._wait = wait
         self._timeline = Timeline(parts.coverage, disk_lasts_s=parts.timeline.recorded_lasts_s)
         # The position of the newest state in the file.
@@ -266,7 +271,13 @@ class _Export:
             state_is_truncated=state.truncated,
             unknown=sorted(number for number, node in state.nodes.items() if not node.connected),
             coverage=await self._describe_coverage(self._first_ms, to_ms),
-            log=LogHeader(parts.log.epoch, before=state.position, settings=parts.settings, exact=is_exact),
+            log=LogHeader(
+                parts.log.epoch,
+                before=state.position,
+                settings=parts.settings,
+                exact=is_exact,
+                is_start_lost=self._is_start_lost,
+            ),
             incident=incident_id,
         )
 

@@ -78,6 +78,7 @@ class RunningCommand:
             "vizctl", *arguments, cwd=str(Path.cwd()), environment=environment(),
             stdout=writing, stderr=self._messages.fileno(),
         )  # fmt: skip
+        self.pid = self._process.pid
         os.close(writing)
 
     def send_signal(self, number: int) -> None:
@@ -181,3 +182,19 @@ class VizctlCase(SynchronousTestCase):
         """Read lines until one contains ``text``."""
         while text not in (line := self.line(command)):
             self.assertTrue(line, f"the output ended without {text!r}")
+
+
+class FileCase(VizctlCase):
+    """A test case without a daemon, for commands with ``--file``."""
+
+    def setUp(self) -> None:
+        self.folder = Path(self.mktemp()).absolute()
+        self.folder.mkdir()
+
+    def saved(self, content: bytes, name: str = "run.vizd") -> str:
+        """Write a file, and return its path."""
+        (self.folder / name).write_bytes(content)
+        return str(self.folder / name)
+
+    def printed_json(self, *arguments: str, status: int = 0) -> list[dict[str, Any]]:
+        return [json.loads(line) for line in self.vizctl("--json", *arguments, status=status).stdout.splitlines()]

@@ -24,7 +24,7 @@ from vizd.web.routes import create_root
 from vizd.web.site import Root
 from vizd.web.stream_parts import create_stream_parts
 
-__all__ = ["Served", "serve_file", "serve_log", "without_folds"]
+__all__ = ["Served", "exported", "serve_file", "serve_log", "without_folds"]
 
 _NO_LIMIT = RateLimits(10**9, 10**9, time.monotonic)
 _ADMISSION = Admission(request_rates=_NO_LIMIT, loopback_request_rates=_NO_LIMIT)
@@ -67,6 +67,13 @@ def serve_log(log: ILog, folds: Folds, wall_ms: int = 0, cluster_name: str | Non
         present=present, availability=folds.availability,
     )  # fmt: skip
     return Served(parts, create_root(parts), clock)
+
+
+def exported(log: ILog, folds: Folds, query: str = "") -> bytes:
+    """Return the incident file with which ``/api/export`` answers."""
+    answer = serve_log(log, folds, wall_ms=log.head.end_ms or 0).get(f"/api/export{query}")
+    assert answer.status == 200, answer.body
+    return answer.body
 
 
 def serve_file(content: bytes, **limits: int) -> Served:

@@ -6,7 +6,7 @@ from typing import Any
 import click
 
 from vizd.cli.lookup import resolve_span
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output, print_start_of_csv
 from vizd.cli.running import run_to_end
 from vizd.cli.times import DATE, TIME_TYPE, Time, with_span
@@ -24,7 +24,7 @@ _DURATION_FIELDS = ("with_writes_ms", "no_writes_ms", "at_risk_ms", "not_known_m
 @click.option("--from", "start", type=TIME_TYPE, metavar="TIME", help="default: -30d; without an archive, the history")
 @click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="a date means its start; default: now")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
-@with_common_options
+@with_reading_options
 def availability(options: CommonOptions, start: Time | None, end: Time | None, is_csv: bool) -> None:
     """Show for how long all shards took writes, on each day and in total.
 

@@ -24,7 +24,7 @@ from vizd.incident_file.atomic_file import check_target, new_file
 from vizd.incident_file.content import Exported, Progress
 from vizd.incident_file.export import download, export
 
-__all__ = ["export_file", "is_standard_output"]
+__all__ = ["export_file", "is_standard_output", "open_destination"]
 
 
 class _Destination:
@@ -79,7 +79,7 @@ async def export_file(
     :raises ValueError: an option is invalid.
     """
     other_parts: list[str] = []
-    with _open_destination(name, force) as destination, progress_bar() as update_bar:
+    with open_destination(name, force) as destination, progress_bar() as update_bar:
         async with options.api() as api:
             from_ms, to_ms = await resolve_span(api, start, end)
             show_progress = _progress_of(destination, update_bar, await _end_of_bar_ms(api, to_ms))
@@ -141,7 +141,7 @@ async def _save_parts(
         for part in parts:
             name = part_file_name(beside, part)
             try:
-                with _open_destination(name, force) as destination:
+                with open_destination(name, force) as destination:
                     exported = await download(api, incident_id, destination, part=part)
             except DaemonError as error:
                 # The other parts may be all that is left of the incident.
@@ -164,7 +164,7 @@ async def _end_of_bar_ms(api: Api, to_ms: int | None) -> int:
 
 
 @contextmanager
-def _open_destination(name: str, force: bool) -> Iterator[_Destination]:
+def open_destination(name: str, force: bool) -> Iterator[_Destination]:
     """Open the file of an export. Exit if it cannot be opened, written or completed."""
     is_stream = _is_stream(name)
     destination = None

@@ -12,7 +12,7 @@ import msgspec
 from vizd.cli.followed_problems import FollowedProblems, Problem
 from vizd.cli.incident_text import END_UNKNOWN_TEXT, SEVERITY_WIDTH
 from vizd.cli.lookup import daemon_now_ms, with_log_length
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.client.messages import Connected, Disconnected, FindingUpdate
@@ -25,7 +25,7 @@ __all__ = ["findings"]
 
 @click.command()
 @click.option("--follow", is_flag=True, help="continue with new and changed findings, until Ctrl-C")
-@with_common_options
+@with_reading_options
 def findings(options: CommonOptions, follow: bool) -> None:
     """Show open findings, the most severe first, then closed ones."""
     output = Output(options.is_json)

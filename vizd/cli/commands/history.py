@@ -16,14 +16,14 @@ from vizd.cli.commands.tail import print_stream
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.last_events import LAST_TYPE, HistoryItem, newest_items
 from vizd.cli.lookup import daemon_now_ms, load_node_names, resolve_span
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
 from vizd.cli.resumed_history import resumed_history
 from vizd.cli.running import STDOUT_FD, run_to_end
 from vizd.cli.spreadsheet import EVENT_COLUMNS
 from vizd.cli.text import quantity_text
-from vizd.cli.times import TIME_TYPE, Time, with_span
+from vizd.cli.times import Time, with_span, with_span_options
 from vizd.client.api import Api
 from vizd.client.subscription import Subscription
 
@@ -31,10 +31,7 @@ __all__ = ["history"]
 
 
 @click.command()
-@click.option(
-    "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
-)
-@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [newest stored]")
+@with_span_options
 @click.option(
     "--limit", type=click.IntRange(1), metavar="N", help="at most N events, in whole windows; at least one window"
 )
@@ -42,7 +39,7 @@ __all__ = ["history"]
 @click.option("--follow", is_flag=True, help="continue with new events, until Ctrl-C")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_filter_options
-@with_common_options
+@with_reading_options
 def history(
     options: CommonOptions,
     start: Time | None,

@@ -1,7 +1,7 @@
 """The commands for incident files: ``export``, ``replay`` and ``open``.
 
-This module has their options and their help. The modules ``export``, ``replay`` and ``open_file`` do the work.
-``replay`` loads gRPC and ``open_file`` loads Twisted, so each is imported only when its command runs.
+This module has their options and their help. The modules ``export``, ``convert``, ``replay`` and ``open_file`` do the
+work. The last three load gRPC or Twisted, so each is imported only when it is needed.
 """
 
 from pathlib import Path
@@ -10,14 +10,17 @@ from typing import Any
 import click
 
 from vizd.cli.commands.export import export_file, is_standard_output
+from vizd.cli.filters import FilterOptions, with_filter_options
 from vizd.cli.grpc_options import with_force, with_publish_token
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_common_options, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.times import TIME_TYPE, Time
+from vizd.cli.times import Time, with_span_options
+from vizd.cli.workbench.sources import require_duckdb
 
 __all__ = ["export", "open_command", "replay"]
 
+_FORMATS_BY_SUFFIX = {".parquet": "parquet", ".trace.json": "trace"}
 MAX_SPEED = 60.0
 """The highest numeric ``--speed``: a minute in each second."""
 _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
@@ -26,14 +29,18 @@ _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
 
 @click.command()
 @click.argument("file", type=_FILE)
-@click.option(
-    "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
-)
-@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [newest stored]")
+@with_span_options
 @click.option("--incident", "incident_id", metavar="ID", help="the time span of this incident; see vizctl incidents")
 @click.option("--part", metavar="PART", help="only this part of the incident in the archive: begin, outage-1, .., end")
+@click.option(
+    "--format",
+    "file_format",
+    type=click.Choice(("incident", "parquet", "trace")),
+    help="by default parquet for *.parquet, trace for *.trace.json, and otherwise incident",
+)
 @click.option("--force", is_flag=True, help="replace existing files")
-@with_common_options
+@with_filter_options
+@with_reading_options
 def export(
     options: CommonOptions,
     file: str,
@@ -41,11 +48,14 @@ def export(
     end: Time | None,
     incident_id: str | None,
     part: str | None,
+    file_format: str | None,
     force: bool,
+    filter_options: FilterOptions,
 ) -> None:
-    """Write a time span with its events and verdicts to FILE; - is standard output.
+    """Write a time span to FILE, as an incident file, Parquet or a trace; - is standard output.
 
-    If the log has deleted the start of the incident, its other parts in the archive are saved beside FILE.
+    An incident file has all events and verdicts, so the filters apply only to the other formats. If the log has
+    deleted the start of the incident, its other parts in the archive are saved beside FILE.
     """
     if part is not None and incident_id is None:
         raise click.UsageError("--part needs --incident")
@@ -53,7 +63,27 @@ def export(
         raise click.UsageError("--incident cannot be used with --from or --to")
     if options.is_json and is_standard_output(file):
         raise click.UsageError("--json cannot be used if the file goes to standard output")
-    run_to_end(export_file(options, file, start=start, end=end, incident_id=incident_id, part=part, force=force))
+    file_format = file_format or _format_of(file)
+    scope: dict[str, Any] = {"start": start, "end": end, "incident_id": incident_id, "part": part, "force": force}
+    if file_format == "incident":
+        if not filter_options.is_empty:
+            raise click.UsageError("an incident file cannot be filtered, because its verdicts need all events")
+        run_to_end(export_file(options, file, **scope))
+        return
+    if file_format == "parquet":
+        require_duckdb()
+    from vizd.cli.commands.convert import (
+        convert_run,  # Imported here because it loads the daemon's code, which is slow.
+    )
+
+    run_to_end(convert_run(options, file, file_format, filter_options, **scope))
+
+
+def _format_of(name: str) -> str:
+    for suffix, file_format in _FORMATS_BY_SUFFIX.items():
+        if name.lower().endswith(suffix):
+            return file_format
+    return "incident"
 
 
 class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.4.

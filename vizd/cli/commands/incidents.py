@@ -13,7 +13,7 @@ from vizd.cli.action_text import silence_text
 from vizd.cli.followed_problems import FollowedProblems, Problem
 from vizd.cli.incident_text import detail_lines, new_detail_lines, title_line
 from vizd.cli.lookup import daemon_now_ms, resolve_at, resolve_span, with_log_length
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row, page_cells
@@ -37,7 +37,7 @@ _START_IN_NAME = re.compile(r"\A\d{8}T\d{6}Z-")
 @click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="only incidents that had begun by then")
 @click.option("--follow", is_flag=True, help="show open incidents, then each change, until Ctrl-C")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
-@with_common_options
+@with_reading_options
 def incidents(
     options: CommonOptions, at: Time | None, start: Time | None, end: Time | None, follow: bool, is_csv: bool
 ) -> None:

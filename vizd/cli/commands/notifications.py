@@ -3,7 +3,7 @@
 import click
 
 from vizd.cli.lookup import resolve_span
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.spreadsheet import NOTIFICATION_COLUMNS
@@ -21,7 +21,7 @@ _COLUMNS = ("time", "incident", "kind", "receiver", "result", "title")
 @click.option("--from", "start", type=TIME_TYPE, metavar="TIME", help="18:51, -5m, ISO 8601 or Unix time")
 @click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="default: now")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
-@with_common_options
+@with_reading_options
 def notifications(
     options: CommonOptions, incident: str | None, start: Time | None, end: Time | None, is_csv: bool
 ) -> None:

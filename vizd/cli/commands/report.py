@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_file_options
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error, run_to_end
 from vizd.cli.text import file_name_text
@@ -26,14 +26,20 @@ _MAX_LISTED_IDS = 5
 
 
 @click.command()
-@click.argument("source", metavar="ID|FILE")
+@click.argument("source", metavar="ID|FILE", required=False)
 @click.option("--incident", "incident_id", metavar="ID", help="only this incident of FILE")
-@with_common_options
-def report(options: CommonOptions, source: str, incident_id: str | None) -> None:
+@with_file_options
+def report(options: CommonOptions, source: str | None, incident_id: str | None) -> None:
     """Print the report of an incident in Markdown, or those of all incidents in FILE; - is standard input."""
     output = Output(options.is_json)
+    if len(options.files) > 1:
+        raise click.UsageError("this command reads only one --file")
+    if options.files:
+        source, incident_id = options.files[0], source or incident_id
+    elif source is None:
+        raise click.UsageError("name an incident by its ID, or a FILE")
     # --incident selects from a file, so with it the argument is always a file.
-    if incident_id or _is_file(source):
+    if options.files or incident_id or _is_file(source):
         loaded = _load_file(output, source)
         reports = _reports_in_file(loaded, source, incident_id)
         run_to_end(_print_reports(output, reports))

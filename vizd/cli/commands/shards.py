@@ -12,7 +12,7 @@ from typing import Any
 import click
 
 from vizd.cli.lookup import read_state_without_events, resolve_at
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable, measured_spans_text, shard_problems
@@ -35,7 +35,7 @@ __all__ = ["shards"]
 @click.option(
     "--at", type=TIME_TYPE, metavar="TIME", help="as they were then: 18:51, -5m, ISO 8601 or Unix time  [now]"
 )
-@with_common_options
+@with_reading_options
 def shards(options: CommonOptions, column: str, at: Time | None) -> None:
     """Show each shard with its leader, replicas, elections, fsync p99, stalls, heat and load."""
     run_to_end(_print_shards(options, column, at))
@@ -64,9 +64,9 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
     else:
         output.print_message("no node has reported a shard")
     if not nodes and at is None:
-        output.print_next_steps(api.address.url)
+        output.print_next_steps(options.url)
     if any(node["watched"] for node in nodes):
-        output.print_message(watched_note(api.address.url))
+        output.print_message(watched_note(options.url))
 
 
 def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]) -> ShardTable:

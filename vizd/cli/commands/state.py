@@ -11,7 +11,7 @@ import click
 from vizd.cli.event_text import TYPE_LABELS, NameOf, event_text_with_reporter, subject_text, with_known_nodes
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.lookup import load_node_names, resolve_at
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.shard_text import shard_text
@@ -50,7 +50,7 @@ class _Row(NamedTuple):
     "--at", type=TIME_TYPE, metavar="TIME", help="time of the state: 18:51, -5m, ISO 8601 or Unix time  [now]"
 )
 @with_filter_options
-@with_common_options
+@with_reading_options
 def state(options: CommonOptions, at: Time | None, filter_options: FilterOptions) -> None:
     """Show the verdicts about nodes and shards, and the newest event of each key."""
     run_to_end(_print_state(options, at, filter_options))
@@ -75,7 +75,7 @@ async def _print_state(options: CommonOptions, at: Time | None, filter_options: 
         output.print_table(_COLUMNS, _rows(output, answer, is_filtered=not filter_options.is_empty))
         _print_notes(output, answer)
         if not output.node_names:
-            output.print_next_steps(api.address.url)
+            output.print_next_steps(options.url)
 
 
 def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[_Row]:

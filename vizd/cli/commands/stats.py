@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.table_text import name_order
@@ -22,7 +22,7 @@ _PUBLISHER_COLUMNS = ("node", "name", "stream", "stored", "lost", "invalid", "cl
 
 
 @click.command()
-@with_common_options
+@with_reading_options
 def stats(options: CommonOptions) -> None:
     """Show the counters of the daemon, and the connected nodes."""
     run_to_end(_print_stats(options))
@@ -41,7 +41,7 @@ async def _print_stats(options: CommonOptions) -> None:
         publishers = sorted(answer["publishers"], key=lambda each: (name_order(each["name"]), each["node"]))
         output.print_table(_PUBLISHER_COLUMNS, map(_publisher_row, publishers))
     elif not answer["buffer_events"]:
-        output.print_next_steps(api.address.url)
+        output.print_next_steps(options.url)
 
 
 def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:

@@ -8,7 +8,7 @@ import click
 import msgspec
 
 from vizd.cli.action_text import acknowledgement_texts, silence_text
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.text import join_sentences
@@ -36,7 +36,7 @@ _BY_SEVERITY = {"well": ExitStatus.OK, "warning": ExitStatus.WARNING, "critical"
 
 
 @click.command()
-@with_common_options
+@with_reading_options
 def status(options: CommonOptions) -> None:
     """Print the summary in one line, for monitoring scripts.
 

@@ -7,7 +7,7 @@ from typing import Any
 import click
 from rich.console import Console
 
-from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output, is_real_terminal, new_console
 from vizd.cli.running import run_to_end
 from vizd.cli.top.model import Model
@@ -38,7 +38,7 @@ _MEMBERSHIPS = ("alive", "suspect", "dead", "left")
     is_flag=True,
     help="print one screen and exit; the default if the output is not a terminal, except with --json",
 )
-@with_common_options
+@with_reading_options
 def top(options: CommonOptions, once: bool) -> None:
     """Show the summary, the open incident, nodes, shards and event rates on one screen."""
     run_to_end(_run_top(options, new_console(), once=once), is_endless=True)

@@ -81,6 +81,7 @@ class Top:
         width, height = self._size
         view = View(
             url=self._options.url,
+            file=self._options.served.name if self._options.served else "",
             scroll=self._scroll,
             is_paused=self._paused_moment is not None,
             has_unicode=self._has_unicode,

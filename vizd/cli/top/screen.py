@@ -38,6 +38,7 @@ class View(NamedTuple):
     """How the model is shown.
 
     :ivar url: the daemon's URL.
+    :ivar file: the name of the file that is shown instead of a daemon; empty if there is none.
     :ivar scroll: the number of nodes to skip; of a higher one than ``Screen.max_scroll``, only that.
     :ivar is_paused: whether the line about the connection says ``paused`` instead of ``live`` or ``file``.
     :ivar has_unicode: whether characters other than ASCII can be used.
@@ -49,6 +50,7 @@ class View(NamedTuple):
     is_paused: bool = False
     has_unicode: bool = True
     is_live: bool = True
+    file: str = ""
 
 
 class Screen(NamedTuple):
@@ -109,7 +111,7 @@ def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> Scre
 
     # A long verdict is cut at a third of the screen, to leave room for the sections below it.
     lines = sections.verdict_lines(model, width, max_lines=max(1, height // 3))
-    lines.append(sections.connection_line(model, now_ms, view.url, view.is_paused))
+    lines.append(sections.connection_line(model, now_ms, view.file or view.url, view.is_paused))
     lines += sections.acknowledgement_lines(model, width)
     lines += sections.silence_lines(model, width)
     lines += sections.next_step_lines(model, width, view.url)

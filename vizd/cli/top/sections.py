@@ -195,7 +195,7 @@ def watched_lines(model: Model, width: int, url: str) -> list[Text]:
     """Return why measurements are missing, if a node is watched."""
     if not any(node.is_watched for node in model.members):
         return []
-    return paragraph(watched_note(url.rstrip("/")), width, indent=0, style="dim")
+    return paragraph(watched_note(url), width, indent=0, style="dim")
 
 
 def next_step_lines(model: Model, width: int, url: str) -> list[Text]:

@@ -1,0 +1,210 @@
+"""``vizctl check``."""
+
+from typing import Any
+
+from tests.support.events.decoded import window_event
+from tests.support.folds.logged_cluster import HOUR_MS, START_MS, LoggedCluster
+from tests.support.folds.windows import mark
+from tests.support.paths import ROOT
+from tests.support.processes.vizctl import FileCase, VizctlCase
+from tests.support.sim.daemon import Simulation
+from tests.support.web.served_log import exported, without_folds
+from vizd.diagnosis.incidents.history.store import IncidentStore
+from vizd.eventlog.marks import SILENT
+from vizd.sim.scenarios import SCENARIOS
+from vizd.wire.vizd_pb2 import VizEvent
+
+PASS, FAIL, UNKNOWN = 0, 1, 3
+
+
+class Cluster(LoggedCluster):
+    """Three nodes without shards, which send an fsync each second."""
+
+    def __init__(self, max_age_ms: int = HOUR_MS) -> None:
+        super().__init__(max_age_ms)
+        self.processes = {1: 1, 2: 1, 3: 1}
+        self.connect(*self.processes)
+        self.work(10)
+
+    def work(self, seconds: int) -> None:
+        for _ in range(seconds):
+            events = [window_event("Wal.Fsync", node, ts=self.now_ms, node=node, ms=1) for node in self.processes]
+            marks = [mark(node, process, events=1) for node, process in self.processes.items()]
+            self.happen(events, *marks, length_ms=1_000)
+
+    def stop(self, *nodes: int, end: str = "closed") -> None:
+        self.happen([], *(mark(node, self.processes.pop(node), connected=False, end=end) for node in nodes))
+
+    def die(self, node: int) -> None:
+        del self.processes[node]
+        self.kill(node)
+
+    def come_back(self, node: int) -> None:
+        self.processes[node] = 2
+        self.restart(node)
+
+
+class CheckCase(FileCase):
+    def check(self, status: int, source: Any, *options: str) -> dict[str, Any]:
+        """Check a file or a cluster, and return the result."""
+        content = source if isinstance(source, bytes) else exported(source.log, source.folds)
+        [result] = self.printed_json("check", "--file", self.saved(content), *options, status=status)
+        return result
+
+    def doubt(self, source: Any, *options: str) -> str:
+        [doubt] = self.check(UNKNOWN, source, *options)["doubts"]
+        return doubt
+
+
+class IncidentTests(CheckCase):
+    def test_a_healthy_run_passes_if_it_has_enough_nodes(self) -> None:
+        self.check(PASS, Cluster(), "--expect-nodes", "3")
+        self.assertEqual(self.doubt(Cluster(), "--expect-nodes", "4"), "Only 3 of 4 nodes sent events.")
+
+    def test_a_problem_that_is_over_is_printed_once_unless_it_is_allowed_or_outside_the_range(self) -> None:
+        cluster = Cluster()
+        cluster.die(2)
+        cluster.work(5)
+        cluster.come_back(2)
+        cluster.work(20)
+        path = self.saved(exported(cluster.log, cluster.folds))
+        problem, result = self.vizctl("check", "--file", path, status=FAIL).stdout.splitlines()
+        self.assertRegex(problem, r"^critical 2025-12-06T05:46:50\.\d+Z  Node 2 .* Cause: node-dead\.$")
+        self.assertRegex(result, "^FAIL: 1 problem, 0 doubts; 3 nodes from ")
+        self.check(FAIL, cluster, "--allow", "fsync-slow")
+        self.check(PASS, cluster, "--allow", "fsync-slow", "--allow", "node-dead")
+        self.check(PASS, cluster, "--from", "-5s")
+        self.check(PASS, cluster, "--to", str(START_MS + 9_000))
+        # The allowed incident is still open, and must not excuse a further death.
+        cluster.stop(2)
+        self.assertIn("no data comes from node 2", self.doubt(cluster, "--allow", "node-dead"))
+
+    def test_an_allowed_incident_fails_if_shards_stopped(self) -> None:
+        content = (ROOT / "tests/released/3.1.0/outages/incident.viz").read_bytes()
+        self.assertEqual(len(self.check(FAIL, content, "--allow", "node-dead")["problems"]), 2)
+
+    def test_a_node_that_stays_away_is_no_doubt_only_if_its_incident_is_allowed(self) -> None:
+        cluster = Cluster()
+        cluster.stop(2)
+        cluster.work(12)
+        [problem] = self.check(FAIL, cluster)["problems"]
+        self.assertEqual(problem["severity"], "warning")
+        self.check(PASS, cluster, "--allow", problem["cause"])
+        self.assertIn("no data comes from node 2", self.doubt(cluster, "--fail-on", "critical"))
+
+
+class DoubtTests(CheckCase):
+    def test_a_node_that_has_just_died_is_a_doubt_until_it_returns(self) -> None:
+        cluster = Cluster()
+        cluster.stop(2)
+        self.assertEqual(self.doubt(cluster), "At the end, no data comes from node 2.")
+        cluster.come_back(2)
+        cluster.work(3)
+        self.check(PASS, cluster)
+
+    def test_a_node_that_was_frozen_at_the_end_of_the_range_is_a_doubt(self) -> None:
+        cluster = Cluster()
+        del cluster.processes[2]
+        cluster.work(5)
+        cluster.happen([], mark(2, connected=False, end=SILENT))
+        self.assertIn("no data comes from node 2", self.doubt(cluster, "--to", "-3s"))
+
+    def test_lost_events_are_a_doubt_which_a_problem_outranks(self) -> None:
+        cluster = Cluster()
+        cluster.happen([], mark(1, lost=4))
+        cluster.work(2)
+        self.assertIn("4 events of node-1", self.doubt(cluster, "--fail-on", "critical"))
+        self.assertEqual(len(self.check(FAIL, cluster)["doubts"]), 1)
+
+    def test_a_deleted_start_needs_from_but_a_chosen_one_does_not(self) -> None:
+        cluster = Cluster(max_age_ms=20_000)
+        cluster.work(60)
+        self.assertIn("is deleted or not recorded", self.doubt(cluster))
+        self.check(UNKNOWN, cluster, "--from", "-1m")
+        self.check(PASS, cluster, "--from", "-5s")
+        from_ms = cluster.now_ms - 5_500
+        chosen = exported(cluster.log, cluster.folds, f"?from={from_ms}")
+        self.check(PASS, chosen)
+        self.check(PASS, chosen, "--from", str(from_ms))
+
+    def test_deleted_incidents_are_a_doubt(self) -> None:
+        self.patch(IncidentStore, "MAX_ENDED", 1)
+        cluster = Cluster()
+        for node in (2, 3):
+            cluster.die(node)
+            cluster.work(2)
+            cluster.come_back(node)
+            cluster.work(45)
+        self.assertIn("has deleted incidents", self.doubt(cluster, "--allow", "node-dead"))
+
+    def test_a_time_without_the_daemon_or_outside_the_file_is_a_doubt(self) -> None:
+        cluster = Cluster()
+        self.assertIn("before --to", self.doubt(cluster, "--to", str(cluster.now_ms + 9_000)))
+        self.assertIn("No node has sent events", self.doubt(cluster, "--from", "now"))
+        cluster.happen(length_ms=20_000)
+        cluster.work(2)
+        self.assertIn("no record of the time", self.doubt(cluster))
+
+    def test_inferred_verdicts_and_damage_are_doubts(self) -> None:
+        cluster = Cluster()
+        content = exported(cluster.log, cluster.folds)
+        self.assertIn("inferred", self.doubt(without_folds(content)))
+        self.assertIn("damaged or cut off", self.doubt(content[:-1]))
+
+    def test_any_error_is_not_a_problem_of_the_cluster(self) -> None:
+        self.assertIn("no daemon", self.trouble("check", "--url", f"http://{self.closed_port()}", status=UNKNOWN))
+        self.assertIn("node-dead", self.trouble("check", "--allow", "node-deed", status=UNKNOWN))
+        self.trouble("check", "--file", self.saved(b""), status=UNKNOWN)
+
+
+class ShutdownTests(CheckCase):
+    def test_nodes_that_end_or_leave_together_fail_unless_that_is_ignored(self) -> None:
+        cluster = Cluster()
+        end_ms = cluster.now_ms
+        cluster.happen([window_event("Swim.Leave", 1, ts=end_ms, node=1)])
+        cluster.work(2)
+        cluster.stop(2, 3)
+        cluster.work(20)
+        cluster.stop(1)
+        cluster.wait(20)
+        self.check(FAIL, cluster)
+        self.assertEqual(self.check(PASS, cluster, "--ignore-shutdown")["to_ms"], end_ms - 1)
+
+    def test_a_node_that_ends_alone_or_long_before_the_others_is_not_ignored(self) -> None:
+        cluster = Cluster()
+        cluster.stop(2)
+        cluster.work(1)
+        self.check(UNKNOWN, cluster, "--ignore-shutdown")
+        cluster.work(11)
+        cluster.stop(1, 3)
+        self.check(FAIL, cluster, "--ignore-shutdown")
+
+
+class ScenarioTests(CheckCase):
+    def test_healthy_scenarios_pass_and_all_others_fail(self) -> None:
+        for name in SCENARIOS:
+            is_healthy = name in ("healthy", "batch-job", "shard-move")
+            # A node loses events only if its buffer is full.
+            simulation = Simulation(name, rate=1_000 if name == "lossy-node" else 50, tick_ms=500, shards=6)
+            for _ in range(8 if is_healthy else 180):
+                if simulation.run(5).insight.findings():
+                    break
+            with self.subTest(name):
+                self.check(PASS if is_healthy else FAIL, simulation.end(), "--expect-nodes", "5")
+
+
+class DaemonTests(VizctlCase):
+    def test_a_daemon_is_judged_from_its_first_node_to_the_end_of_all(self) -> None:
+        def check(status: int, *options: str) -> str:
+            return self.vizctl("--url", self.url, "check", *options, status=status).stdout
+
+        self.assertIn("No node has sent events", check(UNKNOWN))
+        node = self.daemon.publisher(1, "db")
+        self.addCleanup(node.close)
+        node.send([VizEvent(wal={"node": 1, "fsync": {"ms": 1}})])
+        node.wait_stored()
+        node.close()
+        self.daemon.wait_for_stats(lambda stats: not stats["connected_publishers"])
+        # Its finding opens after some seconds.
+        self.assertRegex(self.vizctl("--url", self.url, "check", "--to", "now", status=UNKNOWN).stdout, "from db")
+        self.assertRegex(check(PASS, "--ignore-shutdown"), "^PASS: 0 problems, 0 doubts; 1 node from ")

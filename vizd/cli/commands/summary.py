@@ -1,0 +1,109 @@
+"""The command ``summary``, which prints the figures of a run, or compares those of two."""
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+import click
+
+from vizd.cli.options import CommonOptions, with_file_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.cli.table_text import UNKNOWN, name_order
+from vizd.cli.times import Time, with_span_options
+from vizd.cli.workbench.sources import read_runs, require_duckdb, warn_about_gaps
+
+if TYPE_CHECKING:
+    from vizd.cli.workbench.figures import Figure
+
+__all__ = ["summary"]
+
+type _Groups = Sequence[dict[Figure, float | None]]
+"""The result of ``figures_of``."""
+
+
+class _Row(NamedTuple):
+    """A figure with its value in each run. With two runs, a total is a rate, and its unit ends with ``/s``."""
+
+    figure: Figure
+    unit: str
+    values: list[float | None]
+
+    @property
+    def ratio(self) -> float | None:
+        """The last value divided by the first."""
+        first, last = self.values[0], self.values[-1]
+        return last / first if first and last is not None else None
+
+
+@click.command()
+@with_span_options
+@with_file_options
+def summary(options: CommonOptions, start: Time | None, end: Time | None) -> None:
+    """Show the figures of a run, such as its fsync p99; with two --file, compare them."""
+    if len(options.files) > 2:
+        raise click.UsageError("summary compares at most two files; sql reads any number")
+    require_duckdb()
+    run_to_end(_print_summary(options, start, end))
+
+
+async def _print_summary(options: CommonOptions, start: Time | None, end: Time | None) -> None:
+    from vizd.cli.workbench.figures import figures_of  # Imported here because it needs the extra.
+
+    output = Output(options.is_json)
+    names = []
+    lengths_s = []
+    groups_by_run = []
+    async for run in read_runs(options, start, end, output=None):
+        groups_by_run.append(await figures_of(run))
+        names.append(run.name)
+        lengths_s.append(run.active_ms / 1_000)
+        warn_about_gaps(output, run)
+
+    rows = list(_rows(groups_by_run, lengths_s))
+    is_comparison = len(names) > 1
+    if output.is_json:
+        for row in rows:
+            subject = {"figure": row.figure.name, "node": row.figure.node, "level": row.figure.level, "unit": row.unit}
+            values = {"values": row.values, "ratio": row.ratio} if is_comparison else {"value": row.values[0]}
+            output.print_json(subject | values)
+    else:
+        columns = ["figure", "of", *names, *(["ratio"] if is_comparison else [])]
+        output.print_table(columns, map(_cells, rows))
+
+
+def _rows(groups_by_run: Sequence[_Groups], lengths_s: Sequence[float]) -> Iterator[_Row]:
+    """Yield each figure that any of the runs has."""
+    for groups in zip(*groups_by_run, strict=True):
+        reported = [
+            figure for group in groups for figure in group if any(value is not None for value in group.values())
+        ]
+        # If no run has any figure of a group, that is said once.
+        figures = dict.fromkeys(reported or groups[0])
+        for figure in sorted(figures, key=lambda figure: (name_order(figure.node or ""), figure.level or 0)):
+            values = [group.get(figure) for group in groups]
+            if len(values) > 1 and figure.is_total:
+                rates = [_rate(value, length_s) for value, length_s in zip(values, lengths_s, strict=True)]
+                yield _Row(figure, f"{figure.unit}/s", rates)
+            else:
+                yield _Row(figure, figure.unit, values)
+
+
+def _rate(total: float | None, length_s: float) -> float | None:
+    return total / length_s if total is not None and length_s else None
+
+
+def _cells(row: _Row) -> list[str]:
+    figure = row.figure
+    subject = figure.node or ("" if figure.level is None else f"level {figure.level}")
+    cells = [figure.name.replace("_", " "), subject, *(_value_text(value, row.unit) for value in row.values)]
+    if len(row.values) > 1:
+        cells.append(UNKNOWN if row.ratio is None else f"{row.ratio:.2f}")
+    return cells
+
+
+def _value_text(value: float | None, unit: str) -> str:
+    if value is None:
+        return "not reported"
+    # Three digits are enough, but a large number needs no exponent.
+    number = f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+    return f"{number} {unit}".replace(" /", "/").rstrip()

@@ -1,0 +1,234 @@
+"""The tables of some runs in DuckDB. The events stay in Parquet files in a private folder, and not in memory."""
+
+import asyncio
+import gc
+import os
+import tempfile
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import duckdb
+import msgspec
+
+from vizd.cli.workbench.run import Run, explaining_write_errors
+from vizd.cli.workbench.tables import COLUMNS, TIME, field_types, other_rows
+from vizd.client.timestamps import MAX_MS
+from vizd.events.catalogue import KINDS
+from vizd.stream.filter import Filter
+
+__all__ = ["Database", "open_database"]
+
+_CONVERSION_SETTINGS = {"threads": "1", "memory_limit": "512MB"}
+"""Python delivers events no faster than one thread converts them. Queries have the defaults of DuckDB."""
+_BATCH_ROWS = 10_000
+_PANDAS_TYPES = {"BIGINT": "Int64", "UBIGINT": "UInt64", "BOOLEAN": "boolean"}
+"""Without these in the metadata of a file, pandas reads integers with NULL as floats, which rounds large ones."""
+
+_encode_lines = msgspec.json.Encoder().encode_lines
+
+
+@contextmanager
+def open_database() -> Iterator[Database]:
+    """Yield a database with empty tables. Its folder is deleted afterwards.
+
+    :raises ValueError: DuckDB has failed, for example because of a wrong query, or the folder cannot be written.
+    """
+    with explaining_write_errors():
+        temporary = tempfile.TemporaryDirectory(prefix="vizctl-")
+    # By default, DuckDB downloads extensions, and moves what does not fit into memory to the current folder.
+    config: dict[str, Any] = {"autoinstall_known_extensions": False, "temp_directory": f"{temporary.name}/spill"}
+    try:
+        with temporary, duckdb.connect(config=config) as connection:
+            yield Database(connection, Path(temporary.name))
+    except duckdb.Error as error:
+        # The last lines quote the query, and point into it.
+        message, _, _ = str(error).partition("\n\nLINE ")
+        raise ValueError(" ".join(message.split())) from None
+
+
+class Database:
+    """One connection. Its statements run in a thread, so that Ctrl-C can interrupt them."""
+
+    def __init__(self, connection: duckdb.DuckDBPyConnection, folder: Path) -> None:
+        self._connection = connection
+        self._folder = folder
+        self._event_files: list[str] = []
+        connection.execute("SET TimeZone = 'UTC'; SET enable_progress_bar = false")
+        for table, columns in COLUMNS.items():
+            nulls = ", ".join(f'NULL::{sql_type} AS "{name}"' for name, sql_type in columns.items())
+            kind = "VIEW" if table == "events" else "TABLE"
+            connection.execute(f"CREATE {kind} {table} AS SELECT {nulls} LIMIT 0")
+
+    def check(self, query: str) -> None:
+        """Raise the errors of a query that need no data, without running it."""
+        statements = self._connection.extract_statements(query)
+        if not statements:
+            raise ValueError("the query is empty; without one, this command lists the tables")
+        # A later statement can depend on an earlier one.
+        if statements[0].type == duckdb.StatementType.SELECT:
+            self._connection.sql(statements[0])
+
+    async def execute(self, query: str, parameters: object = None) -> list[str]:
+        """Run a query, and return the names of its columns. ``batches`` then has the rows."""
+        await self._in_thread(lambda: self._connection.execute(query, parameters))
+        return [column[0] for column in self._connection.description or ()]
+
+    async def batches(self) -> AsyncIterator[list[tuple[Any, ...]]]:
+        """Yield the rows of the last query, some thousands at a time."""
+        while rows := await self._in_thread(lambda: self._connection.fetchmany(_BATCH_ROWS)):
+            yield rows
+
+    async def _in_thread[T](self, work: Callable[[], T]) -> T:
+        running = asyncio.get_running_loop().run_in_executor(None, work)
+        try:
+            return await asyncio.shield(running)
+        except asyncio.CancelledError:
+            self._connection.interrupt()
+            # The folder must not be deleted while the thread writes into it.
+            await asyncio.gather(running, return_exceptions=True)
+            raise
+
+    async def add(self, run: Run) -> None:
+        """Add the rows of a run to all tables."""
+        events_path, _ = await self.write_events(run, Filter.of())
+        self._event_files.append(str(events_path))
+        self._connection.read_parquet(self._event_files, hive_partitioning=False).create_view("events")
+        path = self._folder / "rows.json"
+        for table, rows in (await other_rows(run)).items():
+            with explaining_write_errors():
+                path.write_bytes(_encode_lines(rows))
+            columns = COLUMNS[table]
+            json_types = {name: "BIGINT" if sql_type == TIME else sql_type for name, sql_type in columns.items()}
+            values = {name: _time(name) if sql_type == TIME else name for name, sql_type in columns.items()}
+            select = f"SELECT {', '.join((values | {'run': '$run'}).values())} FROM {_READ_LINES}"
+            parameters = {"run": _printable(run.name), "lines": str(path), "types": json_types}
+            await self.execute(f"INSERT INTO {table} {select}", parameters)
+
+    async def write_events(self, run: Run, wanted: Filter) -> tuple[Path, int]:
+        """Write the table ``events`` of a run as Parquet. Return its path in the private folder, and its rows.
+
+        DuckDB parses and flattens the JSON of the events, which is several times faster than doing that in Python.
+        The JSON goes through a pipe, because it is twenty times as large as the file.
+        """
+        path = self._folder / f"events-{len(self._event_files)}.parquet"
+        names = run.names()
+        read_end, write_end = os.pipe()
+        parameters = {
+            "lines": f"/dev/fd/{read_end}",
+            "types": _event_json_types(),
+            "nodes": list(names),
+            "names": list(names.values()),
+            "run": _printable(run.name),
+            "path": str(path),
+            "pandas": _pandas_metadata(COLUMNS["events"]),
+        }
+        options = "FORMAT parquet, WRITE_BLOOM_FILTER false, KV_METADATA {pandas: $pandas}"
+        statement = f"COPY (SELECT {', '.join(_event_values())} FROM {_READ_LINES}) TO $path ({options})"
+
+        def convert() -> None:
+            try:
+                with _settings(self._connection, _CONVERSION_SETTINGS):
+                    self._connection.execute(statement, parameters)
+            finally:
+                # If DuckDB has failed, this ends the wait of the writer.
+                os.close(read_end)
+
+        count = 0
+        # Events have no cycles, and searching them for some would take a third of the time.
+        gc.disable()
+        converting = asyncio.get_running_loop().run_in_executor(None, convert)
+        try:
+            with suppress(BrokenPipeError), open(write_end, "wb", buffering=1 << 20) as pipe:  # noqa: ASYNC230, PTH123
+                async for lines in run.event_lines(wanted):
+                    pipe.write(_with_enum_kinds(lines))
+                    count += lines.count(b"\n")
+        finally:
+            gc.enable()
+            await converting
+        return path, count
+
+
+@contextmanager
+def _settings(connection: duckdb.DuckDBPyConnection, settings: Mapping[str, str]) -> Iterator[None]:
+    for name, value in settings.items():
+        connection.execute(f"SET {name} = '{value}'")
+    yield
+    for name in settings:
+        connection.execute(f"RESET {name}")
+
+
+# From JSON lines to columns.
+
+_READ_LINES = "read_json($lines, format = 'newline_delimited', columns = $types, hive_partitioning = false) AS line"
+
+
+def _with_enum_kinds(lines: bytes) -> bytes:
+    """Return events in which ``data.kind`` is always an object. Where it is a name, it becomes ``enum_kind``.
+
+    The replacement can't change the text of a field, in which quotes are escaped.
+    """
+    return lines.replace(b',"kind":"', b',"enum_kind":"')
+
+
+def _data_types() -> dict[str, str]:
+    """Return the types of the fields in the ``data`` of any event."""
+    return field_types(field for kind in KINDS for field in (kind.type.fields if kind.name else kind.all_fields))
+
+
+def _kind_types() -> dict[str, str]:
+    """Return the types of the fields in any ``data.kind``."""
+    return field_types(field for kind in KINDS if kind.name for field in kind.fields)
+
+
+def _event_json_types() -> dict[str, str]:
+    def struct(types: Mapping[str, str]) -> str:
+        return "STRUCT(" + ", ".join(f'"{name}" {sql_type}' for name, sql_type in types.items()) + ")"
+
+    kind = struct({"kind": "VARCHAR"} | _kind_types())
+    data = struct({"kind": kind, "enum_kind": "VARCHAR"} | _data_types())
+    return {"ts": "UBIGINT", "node": "BIGINT", "shard": "BIGINT", "event": struct({"type": "VARCHAR", "data": data})}
+
+
+def _event_values() -> Iterator[str]:
+    """Yield the expression of each column of ``events``, from the columns of ``_event_json_types``."""
+    common = {
+        "time": _time("ts"),
+        "publisher": "line.node",
+        "publisher_name": "($names::VARCHAR[])[list_position($nodes::BIGINT[], line.node)]",
+        "type": "event.type",
+        "kind": "coalesce(event.data.kind.kind, event.data.enum_kind)",
+        "shard": "coalesce(line.shard, event.data.shard)",
+        "run": "$run",
+    }
+    places = {"event.data.kind": _kind_types(), "event.data": _data_types()}
+    for name, sql_type in COLUMNS["events"].items():
+        sources = [f'{place}."{name}"::{sql_type}' for place, types in places.items() if name in types]
+        value = common.get(name) or f"coalesce({', '.join(sources)})"
+        yield f'({value})::{sql_type} AS "{name}"'
+
+
+def _time(column: str) -> str:
+    """Return the expression for milliseconds as a time. It is NULL after the year 9999: a clock can show any time."""
+    return f"CASE WHEN {column} BETWEEN 0 AND {MAX_MS} THEN make_timestamptz({column}::BIGINT * 1000) END"
+
+
+def _printable(name: str) -> str:
+    """Return a path as UTF-8, which DuckDB needs. Other bytes become escapes."""
+    return os.fsencode(name).decode(errors="backslashreplace")
+
+
+def _pandas_metadata(columns: Mapping[str, str]) -> str:
+    nullable = [
+        {
+            "name": name,
+            "field_name": name,
+            "pandas_type": numpy_type.lower(),
+            "numpy_type": numpy_type,
+            "metadata": None,
+        }
+        for name, sql_type in columns.items()
+        if (numpy_type := _PANDAS_TYPES.get(sql_type))
+    ]
+    return msgspec.json.encode({"index_columns": [], "column_indexes": [], "columns": nullable}).decode()

@@ -1,0 +1,277 @@
+"""A run as an incident file with a time range. That of a daemon is exported first, so that one path serves both."""
+
+import asyncio
+import sys
+import tempfile
+from collections.abc import AsyncIterator, Collection, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, NamedTuple, cast
+
+import msgspec
+
+from vizd.cli.lookup import daemon_now_ms, resolve_span, span_at
+from vizd.cli.options import CommonOptions
+from vizd.cli.progress import progress_bar
+from vizd.cli.times import Time
+from vizd.client.api import Api
+from vizd.client.incidents import Incident
+from vizd.client.timestamps import MAX_MS
+from vizd.daemon.loaded_file import LoadedFile, load_stream
+from vizd.diagnosis.availability.fold import MAX_STEP_MS
+from vizd.diagnosis.availability.unrecorded import unrecorded_times
+from vizd.diagnosis.engines.lanes import Lanes
+from vizd.eventlog.window import Window
+from vizd.incident_file.chunks import PackedChunk
+from vizd.incident_file.export import download, export
+from vizd.stream.filter import Filter
+from vizd.stream.history import end_of_range
+from vizd.stream.position import position_to_text
+
+__all__ = ["LIVE", "Gap", "NoEvents", "Run", "explaining_write_errors", "incident_run", "live_run"]
+
+LIVE = "live"
+"""The name of a daemon's run."""
+
+
+class NoEvents(ValueError):
+    """The daemon has no event up to the end of the range, and so exports no file."""
+
+
+class Gap(NamedTuple):
+    """A time in which events are missing. What is not known is ``None``."""
+
+    reason: str
+    from_ms: int | None
+    to_ms: int | None
+    node: int | None = None
+    events: int | None = None
+
+
+class _Batch(msgspec.Struct):
+    """An item of a ``windows`` chunk. A gap has none of these fields."""
+
+    window_start: int = 0
+    window_end: int = 0
+    events: list[dict[str, Any]] = []
+
+
+_encode_lines = msgspec.json.Encoder().encode_lines
+
+
+@dataclass(slots=True)
+class Run:
+    """The windows of a file that start at or after ``from_ms`` and before ``to_ms``; ``None``: as far as it reaches.
+
+    :ivar name: the file's path as typed, or ``LIVE``.
+    :ivar active_ms: after ``windows``, the time from the first window with events to the end of the last one.
+    """
+
+    name: str
+    loaded: LoadedFile
+    from_ms: int | None = None
+    to_ms: int | None = None
+    active_ms: int = 0
+    _first_event_ms: int = 0
+    _found_gaps: list[Gap] = field(default_factory=list)
+
+    @classmethod
+    def of_file(cls, name: str, loaded: LoadedFile, start: Time | None, end: Time | None) -> Run:
+        """Return the run of a file, whose end is the present for times such as ``-5m``.
+
+        :raises ValueError: ``start`` is after ``end``.
+        """
+        return cls(name, loaded, *span_at(loaded.info.to_ms, start, end))
+
+    @property
+    def first_ms(self) -> int:
+        """The start of the part of the range that the file has."""
+        return max(self.from_ms or 0, self.loaded.info.from_ms)
+
+    @property
+    def _past_ms(self) -> int | None:
+        """The end of the range if the file continues after it. Only what was known then belongs to the run."""
+        return self.to_ms if self.to_ms is not None and self.to_ms < self.loaded.info.to_ms else None
+
+    @property
+    def last_ms(self) -> int:
+        """The end of the part of the range that the file has."""
+        return self.loaded.info.to_ms if self._past_ms is None else self._past_ms
+
+    async def windows(self, *, only_gaps: bool = False) -> AsyncIterator[Window]:
+        """Yield the readable windows, and show the progress. Call this or ``event_lines``, and only once.
+
+        :param only_gaps: unpack and yield none, and only note those that are missing.
+        """
+        log = self.loaded.log
+        position = log.position_before_ms(self.from_ms or 0)
+        stop = end_of_range(log, self.to_ms)
+        with progress_bar(not only_gaps) as update_bar:
+            while position.seq < stop.seq:
+                page = await log.read_page(position, stop, wanted=lambda _: not only_gaps)
+                position = page.position
+                if page.gap:
+                    self._found_gaps.append(Gap("corrupt", page.gap.from_ms, page.gap.to_ms, events=page.gap.events))
+                for window in page.windows:
+                    if window.fragments:
+                        self._note_events(window.start_ms, window.end_ms)
+                    yield window
+                update_bar(position.end_ms or 0, self.first_ms, self.last_ms)
+                await asyncio.sleep(0)  # Lets Ctrl-C cancel the task.
+
+    async def event_lines(self, wanted: Filter) -> AsyncIterator[bytes]:
+        """As ``windows``, but yield the events of each window that pass a filter, as lines of JSON."""
+        if not (wanted.matches_all and self.loaded.log_chunks):
+            async for window in self.windows():
+                events, _ = window.select_events(wanted.matches)
+                yield b"\n".join([*events, b""])
+            return
+        # A window also has the facets and the marks of its events. Without these, reading takes half the time.
+        async for _ in self.windows(only_gaps=True):
+            pass
+        with progress_bar() as update_bar:
+            for chunk in self.loaded.log_chunks:
+                for batch in self._batches_in(chunk):
+                    self._note_events(batch.window_start, batch.window_end)
+                    yield _encode_lines(batch.events)
+                update_bar(chunk.head.to_ms or 0, self.first_ms, self.last_ms)
+                await asyncio.sleep(0)
+
+    def _batches_in(self, chunk: PackedChunk) -> list[_Batch]:
+        """Return the windows of a chunk that are in the range."""
+        head = chunk.head
+        end_ms = MAX_MS if self.to_ms is None else self.to_ms
+        if (head.to_ms or 0) < self.first_ms or (head.from_ms or 0) >= end_ms:
+            return []
+        try:
+            batches = chunk.items(_Batch)
+        except ValueError:
+            self._found_gaps.append(Gap("corrupt", head.from_ms, head.to_ms, events=head.events))
+            return []
+        return [batch for batch in batches if batch.events and self.first_ms <= batch.window_start < end_ms]
+
+    def _note_events(self, start_ms: int, end_ms: int) -> None:
+        self._first_event_ms = self._first_event_ms or start_ms
+        self.active_ms = end_ms - self._first_event_ms
+
+    def names(self) -> dict[int, str]:
+        """Return the name of each node that has published by the end of the range, by its number."""
+        nodes = self.loaded.folds.coverage.describe_nodes(to_ms=self.to_ms)
+        return {node["node"]: node["name"] for node in nodes}
+
+    def incidents(self) -> list[Incident]:
+        """Return the items of ``/api/incidents`` that overlap the range, the oldest first."""
+        if self.first_ms >= self.last_ms:
+            return []
+        fold = self.loaded.folds.incidents
+        known = fold.between(None, None) if self._past_ms is None else fold.at(self._past_ms)
+        in_range = [incident for incident in known if incident.overlaps(self.from_ms, self.to_ms)]
+        in_range.sort(key=lambda incident: incident.from_ms)
+        epoch = self.loaded.log.epoch
+        return [cast(Incident, incident.fields(partial(position_to_text, epoch))) for incident in in_range]
+
+    async def storage(self, kinds: Collection[str]) -> AsyncIterator[dict[str, Any]]:
+        """Yield all ``spans`` and then all ``marks`` of ``/api/storage`` that have these kinds. Call it only once."""
+        if self.first_ms >= self.last_ms:
+            return
+        storage = self.loaded.folds.storage
+        # An event can have the time at which the last window ends.
+        end_ms = self.last_ms + 1 if self._past_ms is None else self._past_ms
+        lanes = Lanes((self.first_ms, end_ms), shards=(), kinds=kinds, limit=sys.maxsize)
+        for steps in (storage.pending_steps, lanes.collect(storage, nodes=(), at_ms=self._past_ms)):
+            for _ in steps:
+                await asyncio.sleep(0)
+        complete_from_ms = self.last_ms if lanes.omitted else storage.history.packed.complete_from_ms
+        if complete_from_ms > self.first_ms:
+            self._found_gaps.append(Gap("limit", self.first_ms, complete_from_ms))
+        tables = lanes.tables()
+        for name in ("spans", "marks"):
+            for row in tables[name]:
+                yield row
+
+    def gaps(self) -> list[Gap]:
+        """Return the gaps in the order of their starts. ``windows`` and ``storage`` find some, so call them first."""
+        folds = self.loaded.folds
+        gaps = [*self._found_gaps, *self._unrecorded_gaps()]
+        for node in folds.coverage.describe_nodes(self.from_ms, self.to_ms):
+            for reason in ("lost", "disconnected"):
+                gaps += [Gap(reason, node=node["node"], **span) for span in node[reason]]
+        if folds.coverage.is_truncated_since(self.first_ms):
+            gaps.append(Gap("limit", self.first_ms, None))
+        if folds.incidents.complete_from_ms > self.first_ms:
+            gaps.append(Gap("limit", self.first_ms, folds.incidents.complete_from_ms))
+        return sorted(gaps, key=lambda gap: gap.from_ms or 0)
+
+    def _unrecorded_gaps(self) -> list[Gap]:
+        """Return the times of the range before the file, after it, and in which its daemon did not run."""
+        loaded = self.loaded
+        info = loaded.info
+        times = unrecorded_times(loaded.log.running_times(MAX_STEP_MS), self.first_ms, self.last_ms)
+        gaps = [Gap("unrecorded", time["from_ms"], time["to_ms"]) for time in times]
+        if loaded.lacks_start(self.from_ms):
+            reason = "trimmed" if loaded.is_start_lost else "unrecorded"
+            gaps.append(Gap(reason, self.from_ms or None, min(info.from_ms, self.to_ms or info.from_ms)))
+        end_ms = max(info.to_ms, self.from_ms or 0)
+        if loaded.is_cut_off and self._past_ms is None:
+            gaps.append(Gap("corrupt", end_ms, self.to_ms))
+        elif max(self.to_ms or 0, end_ms) > info.to_ms + MAX_STEP_MS:
+            gaps.append(Gap("unrecorded", end_ms, self.to_ms))
+        return gaps
+
+
+@contextmanager
+def explaining_write_errors() -> Iterator[None]:
+    """Turn the ``OSError`` of a temporary file into a ``ValueError``. It would be taken for one of the output."""
+    try:
+        yield
+    except OSError as error:
+        raise ValueError(
+            f"a temporary file cannot be written: {error.strerror}; set TMPDIR to another folder"
+        ) from None
+
+
+async def live_run(options: CommonOptions, start: Time | None, end: Time | None) -> Run:
+    """Return a range of the daemon's log.
+
+    :raises DaemonError: a request has failed.
+    :raises ValueError: an option is invalid, or the file is too large; ``NoEvents``.
+    """
+    async with options.api() as api:
+        from_ms, to_ms = await resolve_span(api, start, end)
+        # Only a range with an end waits for the newest windows.
+        end_ms = await daemon_now_ms(api) if to_ms is None else to_ms
+        # The daemon exports no range without an event, but such a range can have incidents and gaps.
+        export_from_ms = await _last_event_ms(api, end_ms)
+        with explaining_write_errors(), tempfile.TemporaryFile() as file, progress_bar() as update_bar:
+            await export(
+                api,
+                file,
+                from_ms=min(from_ms or 0, export_from_ms) or None,
+                to_ms=end_ms,
+                progress=lambda at_ms, first_ms: update_bar(at_ms, first_ms, end_ms),
+            )
+            file.seek(0)
+            return Run(LIVE, load_stream(file), from_ms, to_ms)
+
+
+async def _last_event_ms(api: Api, to_ms: int) -> int:
+    """Return the start of the last window with events before a time.
+
+    :raises NoEvents: there is none.
+    """
+    starts_ms = [item["window_start"] async for item in api.history(to_ms=to_ms, last=1) if "events" in item]
+    if not starts_ms:
+        raise NoEvents("the daemon has no events up to the end of this time span")
+    return int(starts_ms[-1])
+
+
+async def incident_run(api: Api, incident_id: str, part: str | None) -> Run:
+    """Return the time of an incident, or of one of its parts in the archive.
+
+    :raises DaemonError: a request has failed, or there is no such incident.
+    """
+    with explaining_write_errors(), tempfile.TemporaryFile() as file:
+        await download(api, incident_id, file, part=part)
+        file.seek(0)
+        return Run(LIVE, load_stream(file))
