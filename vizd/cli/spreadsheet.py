@@ -17,7 +17,7 @@ from vizd.cli.text import without_isolates
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import KINDS
-from vizd.messages.notifications import PAGE, SENT, Notification
+from vizd.messages.notifications import PAGE, SENT, Notification, receiver_identity
 from vizd.util.printable import escape_unprintable
 
 __all__ = [
@@ -58,7 +58,7 @@ INCIDENT_COLUMNS = (
     "acknowledged",
 )
 """Each is either a field of ``Incident``, or computed by ``incident_row`` or ``page_cells``."""
-NOTIFICATION_COLUMNS = ("time", "incident", "kind", "receiver", "result", "reason", "attempts", "title")
+NOTIFICATION_COLUMNS = ("time", "incident", "kind", "receiver", "result", "reason", "attempts", "title", "receiver_id")
 
 _MAX_EXACT_NUMBER = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
@@ -128,7 +128,7 @@ def page_cells(items: Iterable[Notification]) -> dict[str, Any]:
     if not pages:
         return {"pages": 0}
     # The receiver with the most pages has got each, so a page to several receivers counts once.
-    counts = Counter(page["receiver"] for page in pages)
+    counts = Counter(map(receiver_identity, pages))
     return {"pages": max(counts.values()), "first_page": time_text(min(page["at_ms"] for page in pages))}
 
 

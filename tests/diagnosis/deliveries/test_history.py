@@ -79,7 +79,7 @@ class HistoryTests(SynchronousTestCase):
         subject = Subject(cluster.one().id, "", "page")
         cluster.request(Delivery(cluster.now_ms, "another key", "pager", (subject,), "sent"))
         items = answer_about_one(cluster)["notifications"]
-        self.assertEqual(len({item["receiver_id"] for item in items}), 2)
+        self.assertEqual((len(items), page_cells(items)["pages"]), (2, 1))
         for served in cluster.restarted(), cluster.exported(to_ms=cluster.now_ms):
             self.assertEqual(served.json(PATH)["notifications"], items)
         cluster.restart()

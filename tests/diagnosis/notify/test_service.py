@@ -129,10 +129,10 @@ class NotifierTests(SharedCase):
 
         # It still does not answer, so the attempt of this daemon adds nothing to the history.
         path.write_text(f'"Chat" = {self.webhook().url}\n"Pager #1" = {hanging.url}')
-        second = self.alone(*options, f"--data-dir={path}.data")
+        second = self.alone(*options, f"--data-dir={path}.data", prelude=QUICK_RELOAD)
 
         def items() -> list[dict[str, Any]]:
-            return second.get("/api/notifications")[1]["notifications"]
+            return [item for item in second.get("/api/notifications")[1]["notifications"] if item["incident"]]
 
         second.wait_until(lambda: any(item["receiver"] == "Chat" for item in items()))
         interrupted, sent = items()
@@ -142,10 +142,14 @@ class NotifierTests(SharedCase):
         hanging.close()
         second.wait_until(lambda: items()[0]["receiver"] == "Pager #1")
         self.assertEqual([item["receiver_id"] for item in items()], [interrupted["receiver_id"], sent["receiver_id"]])
+        path.write_text(f'"Chat" = {self.webhook().url}')
+        second.wait_until(lambda: len(items()) == 3)
+        table = CliRunner().invoke(vizctl, [f"--url=http://127.0.0.1:{second.http_port}", "notifications"]).stdout
+        self.assertRegex(table, rf"(?s)Pager #1  .*Chat, id {sent['receiver_id']} ")
         with urlopen(f"http://127.0.0.1:{second.http_port}/metrics", timeout=TIMEOUT_S) as answer:
             scrape = Scrape(answer.read().decode())
         labels = {"line": "1", "service": "JSON", "receiver": "Chat"}
-        self.assertEqual(scrape.value("notifications_total", **labels, result="sent"), 1)
+        self.assertEqual(scrape.value("notifications_total", **labels, result="sent"), 2)
 
     def with_failing_pagers(self, chat: Webhook) -> list[str]:
         """Return the options for a chat, for pagers that answer 401, 503, nothing and 200, and for a heartbeat."""

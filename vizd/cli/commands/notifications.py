@@ -1,5 +1,8 @@
 """The command ``notifications``, which prints who was told what, and when."""
 
+from collections import Counter
+from collections.abc import Iterable
+
 import click
 
 from vizd.cli.lookup import resolve_span
@@ -46,7 +49,8 @@ async def _print_notifications(
         elif output.csv_columns:
             output.print_csv_row({**item, "time": time_text(item["at_ms"])})
     if items and not (output.is_json or output.csv_columns):
-        output.print_table(_COLUMNS, map(_row, items))
+        shared_names = _shared_names(items)
+        output.print_table(_COLUMNS, (_row(item, shared_names) for item in items))
 
     remark = answer.get("remark")
     if remark and output.is_json:
@@ -57,10 +61,20 @@ async def _print_notifications(
         output.print_message(with_span("no notifications are recorded", from_ms, to_ms))
 
 
-def _row(item: Notification) -> list[str]:
+def _shared_names(items: Iterable[Notification]) -> set[str]:
+    """Return the names that several receivers have had, as after lines without names were reordered."""
+    receivers = {(item["receiver"], item["receiver_id"]) for item in items if "receiver_id" in item}
+    counts = Counter(name for name, _ in receivers)
+    return {name for name, count in counts.items() if count > 1}
+
+
+def _row(item: Notification, shared_names: set[str]) -> list[str]:
+    receiver = item["receiver"]
+    if receiver in shared_names and "receiver_id" in item:
+        receiver += f", id {item['receiver_id']}"
     result = item["result"]
     if item["attempts"] > 1:
         result += f" ({item['attempts']:,} attempts)"
     if item["reason"]:
         result += f": {item['reason']}"
-    return [time_text(item["at_ms"]), item["incident"] or "-", item["kind"], item["receiver"], result, item["title"]]
+    return [time_text(item["at_ms"]), item["incident"] or "-", item["kind"], receiver, result, item["title"]]
