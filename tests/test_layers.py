@@ -71,11 +71,12 @@ ALLOWED_PACKAGES = {
     "client": ("wire", "messages", "events", "access.certificates", "util.printable", "util.daemon_id",
                "util.strict_tls", "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
+    "opener": (),
     "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.private_file", "util.set_aside", "util.suspend"),
     "incident_file": ("util.paths", "client", "events", "wire", "eventlog", "state", "folds"),
     "cli": ("client", "events", "messages.stops", "messages.notifications",
-            "incident_file", "sim", "watch", "wire",
+            "incident_file", "opener", "sim", "watch", "wire",
             "diagnosis.notify.message", "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.findings.rules", "stream.filter",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
@@ -120,6 +121,7 @@ ALLOWED_DEPENDENCIES = {
     "cli": ("click", "grpc", "msgspec", "rich"),  # gRPC only for a type.
     "cli/workbench": ("click", "duckdb", "msgspec"),
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
+    "opener": ("httpx", "msgspec", "xxhash"),
     "sim": (),
 }
 """What each package may import besides ``vizd`` and the standard library."""

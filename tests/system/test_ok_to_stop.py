@@ -1,16 +1,19 @@
-"""``/api/ok-to-stop`` and ``vizctl ok-to-stop`` with whole daemons, and the manual's rolling restart."""
+"""``vizctl ok-to-stop`` and ``open-shards`` with whole daemons, and the manual's rolling restart."""
 
 import contextlib
+import json
 import os
 import re
 import signal
 import subprocess
 import sys
+from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.support.paths import ROOT
 from tests.support.ports import reserved_port
+from tests.support.processes import idle_node
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.redis_server import RedisServer
@@ -19,58 +22,31 @@ from tests.support.programs import program
 from tests.support.watch.server import NodeServer
 from tests.support.web.schemas import Described
 from tests.support.web.webhook import Webhook
+from vizd.opener.node_port import READS_AT_ONCE
 from vizd.schema.schema import ref
 from vizd.web.endpoints.ok_to_stop import MAX_WAITING
 
-NODE = """
-import os, sys, time
-from pathlib import Path
-from vizd.client.publisher import Publisher
-from vizd.wire.vizd_pb2 import VizEvent
-
-name, target = sys.argv[1:]
-node = int(name[-1])
-Path(f"{name}.pid").write_text(str(os.getpid()))
-publisher = Publisher(target, node, name)
-publisher.start()
-opened, announced = set(), None
-while True:
-    now_ms = time.time_ns() // 1_000_000
-    for shard in {0, *(int(path.suffix[1:]) for path in Path().glob(f"{name}-open.*"))} - opened:
-        opened.add(shard)
-        publisher.emit(VizEvent(ts_ms=now_ms, owner_shard=shard, lsm={"node": node, "write_pressure_update": {}}))
-    term, leader = Path("leader").read_text().split()
-    if leader == name and announced != term:
-        announced = term
-        for shard in opened:
-            elected = {"shard": shard, "term": int(term), "leader_elected": {"node": node}}
-            publisher.emit(VizEvent(ts_ms=now_ms, raft=elected))
-    time.sleep(0.1)
-"""
-"""An idle node, which sends only heartbeats. It opens shard 0 at its start, and another one when a file asks for it."""
-
-STAND_INS = """
+IN_USE = [0, 1, 17, 300, 511, 894, 1_023]
+SSH = """
 ssh() {
-    # A majority is lost if another node lacks the shard.
-    for other in db-1 db-2 db-3; do [ -e "$other-open.1" ] || exit 9; done
     kill "$(cat "$1.pid")"
-    rm "$1-open.1"
+    while [ -e "/proc/$(cat "$1.pid")/fd/0" ]; do sleep 0.1; done
     if grep -q "$1" leader; then
         echo "$((++term)) db-$(( ${1#db-} % 3 + 1 ))" > leader.new
         mv leader.new leader
     fi
-    "$PYTHON" node.py "$1" "$TARGET" >/dev/null 2>&1 &
+    "$PYTHON" "$NODE" "$1" "$TARGET" >/dev/null 2>&1 &
 }
-curl() { touch "$node-open.1"; }
 term=1
 """
+"""The nodes have no hosts of their own, so this restarts one here."""
 
 
 class NodesCase(VizctlCase):
     def setUp(self) -> None:
         self.place = Path(self.mktemp()).absolute()
         self.place.mkdir()
-        (self.place / "node.py").write_text(NODE)
+        self.http_ports: dict[str, int] = {}
         (self.place / "leader").write_text("1 db-1")
 
     def start_daemon(self, *options: str) -> Daemon:
@@ -78,13 +54,19 @@ class NodesCase(VizctlCase):
         self.addCleanup(self.daemon.kill)
         return self.daemon
 
-    def start_node(self, name: str, daemon: Daemon) -> Child:
-        (self.place / f"{name}-open.1").touch()
-        command = [sys.executable, "node.py", name, f"127.0.0.1:{daemon.grpc_port}"]
+    def start_node(self, name: str, daemon: Daemon, shards: Iterable[int] = IN_USE) -> Child:
+        self.http_ports[name] = reserved_port()
+        (self.place / f"{name}.port").write_text(str(self.http_ports[name]))
+        (self.place / f"{name}.open").write_text(" ".join(map(str, shards)))
+        command = [sys.executable, idle_node.__file__, name, f"127.0.0.1:{daemon.grpc_port}"]
         node = Child(command, cwd=self.place, stderr=subprocess.DEVNULL)
         self.addCleanup(node.wait)
         self.addCleanup(node.kill)
         return node
+
+    def reads(self, name: str) -> list[list[int]]:
+        """Return the shard of each read from a node, and how many were pending then."""
+        return [list(map(int, line.split())) for line in (self.place / f"{name}.reads").read_text().splitlines()]
 
     def wait_for_nodes(self) -> None:
         self.daemon.wait_until(lambda: self.daemon.get("/api/incidents")[1]["summary"]["nodes"]["up"] == 3)
@@ -104,21 +86,58 @@ class RecipeTests(NodesCase):
         first_processes = [self.start_node(f"db-{number}", daemon) for number in (1, 2, 3)]
         self.addCleanup(self.end_restarted_nodes)
         self.wait_for_nodes()
-        (self.place / "keys").write_text("one\n")
         recipe = (ROOT / "docs/howto/planned-work.md").read_text().split("```")[1]
+        local_recipe = recipe.replace("$node:8080", "127.0.0.1:$(cat $node.port)")
         path = f"{Path(VIZCTL).parent}:{os.environ['PATH']}"
+        target = f"127.0.0.1:{daemon.grpc_port}"
         variables = environment(
-            PATH=path, VIZCTL_URL=self.url, PYTHON=sys.executable, TARGET=f"127.0.0.1:{daemon.grpc_port}"
+            PATH=path, VIZCTL_URL=self.url, PYTHON=sys.executable, NODE=idle_node.__file__, TARGET=target
         )
-        command = [program("bash"), "-c", STAND_INS + recipe]
+        command = [program("bash"), "-c", SSH + local_recipe]
         done = subprocess.run(
             command, cwd=self.place, env=variables, capture_output=True, text=True, timeout=400, check=False
         )
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual([process.wait() for process in first_processes], [-signal.SIGTERM] * 3)
-        self.assertIn("NO: db-1 has worked on shards 0 and 1 for less than 10 s. Ask again in 10 s.", done.stderr)
+        self.assertRegex(done.stderr, r"NO: db-1 has worked on shards .* for less than 10 s. Ask again in 10 s.")
+        self.assertNotIn("somebody may be about to stop", done.stdout)
+        for name in self.http_ports:
+            self.assertEqual(sorted(shard for shard, _ in self.reads(name)), IN_USE)
         self.assertEqual([each for each in webhook.posts if each["type"] == "failure"], [])
         self.assertEqual(daemon.get("/api/availability")[1]["total"]["no_writes_ms"], 0)
+
+
+class OpenShardsTests(NodesCase):
+    def open_shards(self, name: str, *arguments: str, port_of: str = "") -> list[str]:
+        url = f"http://127.0.0.1:{self.http_ports[port_of or name]}"
+        return ["--url", self.url, "open-shards", name, "--http", url, *arguments]
+
+    def test_it_reads_each_shard_in_use_once_and_succeeds_only_when_the_daemon_sees_them_open(self) -> None:
+        daemon = self.start_daemon()
+        for name, shards in (("db-1", IN_USE), ("db-2", []), ("db-3", [])):
+            self.start_node(name, daemon, shards)
+        (self.place / "db-3.broken").write_text("17 300")
+        self.wait_for_nodes()
+        with ThreadPoolExecutor() as pool:
+            failure = pool.submit(self.trouble, *self.open_shards("db-3"))
+            answer = json.loads(self.vizctl(*self.open_shards("db-2", "--json")).stdout)
+            self.assertEqual((answer["in_use"], answer["open"]), (IN_USE, IN_USE))
+            self.assertEqual(Described(daemon.get("/api/openapi.json")[1]).faults(ref("OpenShards"), answer), [])
+
+            wrong_node = self.trouble(*self.open_shards("db-2", port_of="db-1"))
+            self.assertIn("is the port of 'db-1', and not of 'db-2'", wrong_node)
+            self.assertFalse((self.place / "db-1.reads").exists())
+            self.assertIn("'db-9' is not a member", self.trouble(*self.open_shards("db-9", port_of="db-1")))
+            for url, problem in (
+                ("db-1:8080", "--http: it is not the URL of a node's HTTP port, such as http://db-1:8080"),
+                (self.url, "/health does not answer as NoriKV does: Object missing required field `node_id`"),
+                (f"http://127.0.0.1:{reserved_port()}", "does not answer: "),
+            ):
+                self.assertIn(problem, self.trouble("--url", self.url, "open-shards", "1", "--http", url, "--wait=1s"))
+            self.assertIn("db-3 has not opened shards 17 and 300; read its log", failure.result())
+        for name in ("db-2", "db-3"):
+            self.assertEqual(sorted(shard for shard, _ in self.reads(name)), IN_USE)
+            self.assertLessEqual(max(pending for _, pending in self.reads(name)), READS_AT_ONCE)
 
 
 class QuestionTests(NodesCase):

@@ -18,6 +18,7 @@ from vizd.cli.commands.incidents import incidents
 from vizd.cli.commands.notifications import notifications
 from vizd.cli.commands.notify import notify_test
 from vizd.cli.commands.ok_to_stop import ok_to_stop
+from vizd.cli.commands.open_shards import open_shards
 from vizd.cli.commands.report import report
 from vizd.cli.commands.shards import shards
 from vizd.cli.commands.silence import silence
@@ -41,7 +42,7 @@ _COMMANDS_BY_JOB = {
     "See the cluster": (top, status, shards, state, findings, tail, stats),
     "Look into the past": (incidents, report, history, notifications, availability),
     "Analyse and test a run": (check, summary, sql, export, open_command),
-    "Operate": (ack, silence, ok_to_stop, forget, notify_test),
+    "Operate": (ack, silence, ok_to_stop, open_shards, forget, notify_test),
     "Publish events": (watch, simulate, replay),
 }
 """All commands, by their heading in the help."""

@@ -19,7 +19,7 @@ from vizd.client.address import Address, Token
 from vizd.client.http_client import HttpClient, Parameters, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
-from vizd.messages.stops import OkToStop
+from vizd.messages.stops import OkToStop, OpenShards
 
 __all__ = ["Api", "request_compactions"]
 
@@ -128,6 +128,13 @@ class Api:
         """
         names = [nodes] if isinstance(nodes, str) else map(str, nodes)
         return cast(OkToStop, await self._http.get_map("/api/ok-to-stop", {"nodes": ",".join(names) or None}))
+
+    async def open_shards(self, node: int | str) -> OpenShards:
+        """Return ``/api/open-shards``: the shards in use, and those that a node has open. This takes up to 4 s.
+
+        :param node: its number, name or label.
+        """
+        return cast(OpenShards, await self._http.get_map("/api/open-shards", {"node": str(node)}))
 
     async def insight(self) -> dict[str, Any]:
         """Return ``/api/insight``: the findings."""

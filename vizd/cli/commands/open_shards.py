@@ -1,0 +1,111 @@
+"""The command ``open-shards``: makes a restarted NoriKV node open the shards that are in use."""
+
+import asyncio
+import time
+from contextlib import aclosing
+
+import click
+
+from vizd.cli.acting import check_texts, parse_action_duration, print_line
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.client.errors import DaemonError
+from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
+from vizd.messages.stops import OpenShards
+
+__all__ = ["open_shards"]
+
+REPORT_TIMEOUT_S = 20.0
+"""The daemon learns of an open shard within this time. An idle engine reports once in 10 s."""
+_INTERVAL_S = 1.0
+"""The least time from one question to the next. Usually the answer itself takes longer."""
+
+
+@click.command("open-shards")
+@click.argument("node")
+@click.option("--http", "node_url", required=True, metavar="URL", help="The node's HTTP port, as in http://db-1:8080.")
+@click.option(
+    "--wait", metavar="DURATION", default="5m", show_default=True, help="How long the node may take to start."
+)
+@with_common_options
+def open_shards(options: CommonOptions, node: str, node_url: str, wait: str) -> None:
+    """Make a NoriKV node open the shards in use, as after its restart.
+
+    NODE is its number, name or label. This reads one key of each such shard from it, and writes nothing. It succeeds
+    when the daemon sees these shards open.
+    """
+    check_texts("NODE", node)
+    if not node:
+        raise click.UsageError("NODE is empty: give its number, name or label")
+    wait_ms = parse_action_duration(wait, "--wait", "use one such as 90s or 10m")
+    answer = run_to_end(_open_shards(options, node, node_url, until_s=time.monotonic() + wait_ms / 1_000))
+    if options.is_json:
+        Output(is_json=True).print_json(answer)
+    else:
+        print_line(f"{answer['label']} has {shard_count('{shards}', len(answer['open'] or ()))} open")
+
+
+async def _open_shards(options: CommonOptions, node: str, node_url: str, until_s: float) -> OpenShards:
+    """Return the answer of the daemon in which the node has all shards open that were in use.
+
+    :raises ValueError: it has not opened them, or the URL is not that of this node.
+    :raises DaemonError: the daemon can't be asked, or does not know the node.
+    """
+    # Imported here, so that the other commands start without these libraries.
+    from vizd.opener.keys import keys_of
+    from vizd.opener.node_port import NodePort
+
+    try:
+        port = NodePort(node_url)
+    except ValueError as error:
+        raise ValueError(f"--http: {error}") from None
+    async with aclosing(port):
+        before = await _ask(options, node, until_s)
+        health = await port.wait_for_health(until_s)
+        # Each read would cost another node 256 MiB of disk, and that node may even belong to another cluster.
+        if health.node_id != before["name"]:
+            raise ValueError(f"{port.url} is the port of {health.node_id!r}, and not of {before['name'] or node!r}")
+        in_use = set(before["in_use"])
+        failure = await port.read_keys(keys_of(in_use, health.total_shards).values())
+
+    reported_by_s = time.monotonic() + REPORT_TIMEOUT_S
+    while True:
+        answer = await _ask(options, node, until_s=max(until_s, reported_by_s))
+        if answer["open"] is not None and in_use <= set(answer["open"]):
+            return answer
+        if time.monotonic() >= reported_by_s:
+            raise ValueError(_problem(answer, in_use, failure))
+
+
+async def _ask(options: CommonOptions, node: str, until_s: float) -> OpenShards:
+    """Return the first answer without a doubt. Ask again until ``until_s``, also while the daemon restarts."""
+    is_first = True
+    while True:
+        asked_s = time.monotonic()
+        try:
+            async with options.api() as api:
+                answer = await api.open_shards(node)
+        except DaemonError as error:
+            # A daemon that has restarted without its log does not know a node until that has reconnected.
+            may_pass = error.retryable or (not is_first and error.code == "not_found")
+            if not may_pass or time.monotonic() >= until_s:
+                raise
+        else:
+            if answer["doubt"] is None:
+                return answer
+            if time.monotonic() >= until_s:
+                raise DaemonError(f"the shards in use are not known. {answer['doubt']}")
+        is_first = False
+        await asyncio.sleep(asked_s + _INTERVAL_S - time.monotonic())
+
+
+def _problem(answer: OpenShards, in_use: set[int], read_failure: str) -> str:
+    label = answer["label"]
+    if answer["open"] is None:
+        problem = f"the daemon gets no data from {label}, and so can't see its shards"
+        advice = "check that it runs, and that it publishes or is in --watch"
+    else:
+        problem = f"{label} has not opened {shards_text(in_use - set(answer['open']))}"
+        advice = "read its log, and check its free disk space: each shard needs 256 MiB"
+    return f"{problem}; {read_failure or advice}"
