@@ -5,6 +5,7 @@ from typing import Any
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import HOUR_MS, START_MS, LoggedCluster
 from tests.support.folds.windows import mark
+from tests.support.grpc.server import Node
 from tests.support.paths import ROOT
 from tests.support.processes.vizctl import FileCase, VizctlCase
 from tests.support.sim.daemon import Simulation
@@ -205,6 +206,15 @@ class DaemonTests(VizctlCase):
         node.wait_stored()
         node.close()
         self.daemon.wait_for_stats(lambda stats: not stats["connected_publishers"])
-        # Its finding opens after some seconds.
-        self.assertRegex(self.vizctl("--url", self.url, "check", "--to", "now", status=UNKNOWN).stdout, "from db")
+        # On a busy machine, its warning may have opened already.
+        self.assertIn("no data comes from db", check(UNKNOWN, "--fail-on", "critical", "--allow", "fsync-slow"))
         self.assertRegex(check(PASS, "--ignore-shutdown"), "^PASS: 0 problems, 0 doubts; 1 node from ")
+
+    def test_it_waits_for_a_node_that_has_just_frozen(self) -> None:
+        node = Node(self.daemon.grpc_port)
+        self.addCleanup(node.close)
+        node.hello()
+        node.send()
+        self.daemon.wait_for_stats(lambda stats: stats["total_events_received"])
+        done = self.vizctl("--url", self.url, "check", "--fail-on", "critical", status=UNKNOWN)
+        self.assertIn("no data comes from one", done.stdout)

@@ -216,9 +216,10 @@ async def _silent_at(api: Api, end_ms: int, *, is_live: bool) -> list[_Status]:
     return [status for status in statuses if status.get("stream") == "silent"]
 
 
-async def _event_counts(api: Api, from_ms: int) -> dict[int, int]:
-    """Return a count that grows with the events of each connected node."""
-    coverage = await api.coverage(from_ms=from_ms)
+async def _event_counts(api: Api, end_ms: int) -> dict[int, int]:
+    """Return a count that grows with each event of a connected node after ``end_ms``."""
+    # The count is of whole slots of time. An empty range would have none of them, and then seem to grow.
+    coverage = await api.coverage(from_ms=max(0, end_ms - _SILENT_AFTER_MS))
     return {node["node"]: node["received"] for node in coverage["nodes"] if node["connected"]}
 
 
