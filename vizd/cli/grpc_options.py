@@ -16,12 +16,15 @@ from click.core import ParameterSource
 from vizd.cli.credential_file import CREDENTIAL_FILE
 from vizd.cli.options import Command, CommonOptions
 from vizd.cli.running import exit_with_error
-from vizd.client.credentials import Token, first_token, tls_credentials
+from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 
 # gRPC loads slowly, and few commands need it.
 if TYPE_CHECKING:
     import grpc
+
+    # A class evaluates its annotations, so each start would otherwise load this module, and TLS with it.
+    from vizd.client.credentials import Token
 
 __all__ = [
     "LOCAL_HOSTS",
