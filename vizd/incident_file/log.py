@@ -6,8 +6,9 @@ decoded. ``blocks`` converts a window when it is read, so opening a file costs n
 
 from bisect import bisect_right, insort
 from collections.abc import Callable, Iterator
-from functools import lru_cache
+from functools import lru_cache, reduce
 from itertools import pairwise
+from operator import or_
 
 import msgspec
 from zope.interface import implementer
@@ -108,6 +109,11 @@ class FileLog(BaseLog):
             if any(header.counts(index)):
                 self.newest_event_ms = header.ends[index]
                 break
+
+    @property
+    def types(self) -> int:
+        """The types of all its events, as a bit mask of their indexes."""
+        return reduce(or_, (header.everything.types for header in self._headers), 0)
 
     def running_times(self, max_step_ms: int) -> list[tuple[int, int]]:
         """Return the start and the end of each time in which a window has ended at least every ``max_step_ms``."""

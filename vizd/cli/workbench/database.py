@@ -4,7 +4,7 @@ import asyncio
 import gc
 import os
 import tempfile
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -15,13 +15,15 @@ import msgspec
 from vizd.cli.workbench.run import Run, explaining_write_errors
 from vizd.cli.workbench.tables import COLUMNS, TIME, field_types, other_rows
 from vizd.client.timestamps import MAX_MS
-from vizd.events.catalogue import KINDS
+from vizd.events.catalogue import KINDS, Kind
 from vizd.stream.filter import Filter
 
 __all__ = ["Database", "open_database"]
 
 _CONVERSION_SETTINGS = {"threads": "1", "memory_limit": "512MB"}
 """Python delivers events no faster than one thread converts them. Queries have the defaults of DuckDB."""
+_PARQUET_OPTIONS = "FORMAT parquet, DICTIONARY_SIZE_LIMIT 1024, WRITE_BLOOM_FILTER false, KV_METADATA {pandas: $pandas}"
+"""By default, DuckDB prepares a large dictionary for each column, although most are nearly empty."""
 _BATCH_ROWS = 10_000
 _PANDAS_TYPES = {"BIGINT": "Int64", "UBIGINT": "UInt64", "BOOLEAN": "boolean"}
 """Without these in the metadata of a file, pandas reads integers with NULL as floats, which rounds large ones."""
@@ -114,18 +116,20 @@ class Database:
         """
         path = self._folder / f"events-{len(self._event_files)}.parquet"
         names = run.names()
+        # Each field that DuckDB looks for costs time, even if no event has it.
+        types = run.loaded.log.types
+        kinds = [kind for kind in KINDS if types >> kind.type.index & 1]
         read_end, write_end = os.pipe()
         parameters = {
             "lines": f"/dev/fd/{read_end}",
-            "types": _event_json_types(),
+            "types": _event_json_types(kinds),
             "nodes": list(names),
             "names": list(names.values()),
             "run": _printable(run.name),
             "path": str(path),
             "pandas": _pandas_metadata(COLUMNS["events"]),
         }
-        options = "FORMAT parquet, WRITE_BLOOM_FILTER false, KV_METADATA {pandas: $pandas}"
-        statement = f"COPY (SELECT {', '.join(_event_values())} FROM {_READ_LINES}) TO $path ({options})"
+        statement = f"COPY (SELECT {', '.join(_event_values(kinds))} FROM {_READ_LINES}) TO $path ({_PARQUET_OPTIONS})"
 
         def convert() -> None:
             try:
@@ -141,9 +145,9 @@ class Database:
         converting = asyncio.get_running_loop().run_in_executor(None, convert)
         try:
             with suppress(BrokenPipeError), open(write_end, "wb", buffering=1 << 20) as pipe:  # noqa: ASYNC230, PTH123
-                async for lines in run.event_lines(wanted):
+                async for lines, line_count in run.event_lines(wanted):
                     pipe.write(_with_enum_kinds(lines))
-                    count += lines.count(b"\n")
+                    count += line_count
         finally:
             gc.enable()
             await converting
@@ -172,26 +176,27 @@ def _with_enum_kinds(lines: bytes) -> bytes:
     return lines.replace(b',"kind":"', b',"enum_kind":"')
 
 
-def _data_types() -> dict[str, str]:
-    """Return the types of the fields in the ``data`` of any event."""
-    return field_types(field for kind in KINDS for field in (kind.type.fields if kind.name else kind.all_fields))
+def _data_types(kinds: Sequence[Kind]) -> dict[str, str]:
+    """Return the types of the fields in the ``data`` of these kinds."""
+    fields = (field for kind in kinds for field in (kind.type.fields if kind.name else kind.all_fields))
+    return {"shard": "BIGINT"} | field_types(fields)
 
 
-def _kind_types() -> dict[str, str]:
-    """Return the types of the fields in any ``data.kind``."""
-    return field_types(field for kind in KINDS if kind.name for field in kind.fields)
+def _kind_types(kinds: Sequence[Kind]) -> dict[str, str]:
+    """Return the types of the fields in their ``data.kind``."""
+    return field_types(field for kind in kinds if kind.name for field in kind.fields)
 
 
-def _event_json_types() -> dict[str, str]:
+def _event_json_types(kinds: Sequence[Kind]) -> dict[str, str]:
     def struct(types: Mapping[str, str]) -> str:
         return "STRUCT(" + ", ".join(f'"{name}" {sql_type}' for name, sql_type in types.items()) + ")"
 
-    kind = struct({"kind": "VARCHAR"} | _kind_types())
-    data = struct({"kind": kind, "enum_kind": "VARCHAR"} | _data_types())
+    kind = struct({"kind": "VARCHAR"} | _kind_types(kinds))
+    data = struct({"kind": kind, "enum_kind": "VARCHAR"} | _data_types(kinds))
     return {"ts": "UBIGINT", "node": "BIGINT", "shard": "BIGINT", "event": struct({"type": "VARCHAR", "data": data})}
 
 
-def _event_values() -> Iterator[str]:
+def _event_values(kinds: Sequence[Kind]) -> Iterator[str]:
     """Yield the expression of each column of ``events``, from the columns of ``_event_json_types``."""
     common = {
         "time": _time("ts"),
@@ -202,10 +207,10 @@ def _event_values() -> Iterator[str]:
         "shard": "coalesce(line.shard, event.data.shard)",
         "run": "$run",
     }
-    places = {"event.data.kind": _kind_types(), "event.data": _data_types()}
+    places = {"event.data.kind": _kind_types(kinds), "event.data": _data_types(kinds)}
     for name, sql_type in COLUMNS["events"].items():
         sources = [f'{place}."{name}"::{sql_type}' for place, types in places.items() if name in types]
-        value = common.get(name) or f"coalesce({', '.join(sources)})"
+        value = common.get(name) or f"coalesce({', '.join(sources) or 'NULL'})"
         yield f'({value})::{sql_type} AS "{name}"'
 
 

@@ -120,12 +120,12 @@ class Run:
                 update_bar(position.end_ms or 0, self.first_ms, self.last_ms)
                 await asyncio.sleep(0)  # Lets Ctrl-C cancel the task.
 
-    async def event_lines(self, wanted: Filter) -> AsyncIterator[bytes]:
-        """As ``windows``, but yield the events of each window that pass a filter, as lines of JSON."""
+    async def event_lines(self, wanted: Filter) -> AsyncIterator[tuple[bytes, int]]:
+        """As ``windows``, but yield the events of each window that pass a filter, as JSON lines, and their number."""
         if not (wanted.matches_all and self.loaded.log_chunks):
             async for window in self.windows():
                 events, _ = window.select_events(wanted.matches)
-                yield b"\n".join([*events, b""])
+                yield b"\n".join([*events, b""]), len(events)
             return
         # A window also has the facets and the marks of its events. Without these, reading takes half the time.
         async for _ in self.windows(only_gaps=True):
@@ -134,7 +134,7 @@ class Run:
             for chunk in self.loaded.log_chunks:
                 for batch in self._batches_in(chunk):
                     self._note_events(batch.window_start, batch.window_end)
-                    yield _encode_lines(batch.events)
+                    yield _encode_lines(batch.events), len(batch.events)
                 update_bar(chunk.head.to_ms or 0, self.first_ms, self.last_ms)
                 await asyncio.sleep(0)
 
