@@ -25,3 +25,12 @@ class OnCallTests(SynchronousTestCase):
         for ended_s, promise in ((150, Promise.NO_LOST_PAGE), (100, Promise.NO_NEEDLESS_PAGE)):
             wrong = replace(outcome, acknowledgements=[replace(first, ended_s=ended_s)])
             self.assertEqual([breach.promise for breach in judge(STORY, wrong)], [promise])
+
+    def test_the_return_of_a_fault_that_its_page_has_not_named_ends_the_acknowledgement(self) -> None:
+        # Node 1 seems to be back before the page about node 2 goes out.
+        faults = Fault(Kind.CRASH, 45, {2: 115}), Fault(Kind.HANGING_START, 46.5, {1: 115})
+        story = Story(910032, 3, faults, on_call=OnCall(after_s=4, for_s=1_000), swim_gives_up=True)
+        outcome = play(story)
+        [hanging] = (ring for ring in outcome.rings if "its start hangs" in ring.told.title)
+        [before] = (each for each in outcome.acknowledgements if each.at_s < hanging.at_s <= each.ended_s + 1)
+        self.assertAlmostEqual(before.ended_s, hanging.at_s, delta=1)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Acknowledgement, Action
+from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.known import Known
 
 __all__ = ["Response"]
@@ -25,6 +26,7 @@ class Response(msgspec.Struct):
         stands for those without one.
     :ivar dropped_until_ms: the same for all operators, as release 3.0.0 has stored it.
     :ivar has_gained_alarm: since the last update, it was merged with a critical incident that nobody had acknowledged.
+    :ivar held_faults: the new faults of a page that still waits for the verdicts about further shards.
     """
 
     acknowledgement: Acknowledgement | None = None
@@ -35,6 +37,7 @@ class Response(msgspec.Struct):
     dropped_until_ms: int = 0
     has_gained_alarm: bool = False
     dropped_until_by: dict[str, int] = {}
+    held_faults: frozenset[Fault] = frozenset()
 
     @property
     def last_change_ms(self) -> int:
@@ -78,6 +81,7 @@ class Response(msgspec.Struct):
         else:
             self.known.include(other.known, len(self.known.outage.shards.keys() & other.known.outage.shards.keys()))
         self.is_alarming |= other.is_alarming
+        self.held_faults |= other.held_faults
         acknowledgements = filter(None, (self.acknowledgement, other.acknowledgement))
         self.acknowledgement = max(acknowledgements, key=lambda each: each.at_ms, default=None)
         self.dropped_actions += other.dropped_actions

@@ -6,6 +6,7 @@ from vizd.diagnosis.incidents.history.store import IncidentStore
 from vizd.diagnosis.incidents.incident import Acknowledgement, Action, Incident
 from vizd.diagnosis.incidents.response.known import MAX_HOLD_MS, Circumstances, Known
 from vizd.diagnosis.incidents.response.known_outage import outage_size
+from vizd.diagnosis.incidents.response.record import Response
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.text.descriptions import Descriptions
 from vizd.diagnosis.incidents.tracking.grouping import Groups
@@ -137,8 +138,9 @@ class ResponseTracker:
         # The keyframe of an older daemon has an acknowledgement without its faults. It covers the present ones.
         is_followed = known.severity is not None
         news = known.follow(incident, circumstances)
+        self._follow_held_page(response, incident)
         if news:
-            known.accept(incident, circumstances, news)
+            response.held_faults |= known.accept(incident, circumstances, news)
         response.is_alarming = incident.headline.severity == CRITICAL
         is_worse = bool(news) and is_followed
         is_worse |= response.has_gained_alarm
@@ -155,6 +157,18 @@ class ResponseTracker:
             return
         response.acknowledgement = None
         self._add_action(record, lapse)
+
+    def _follow_held_page(self, response: Response, incident: Incident) -> None:
+        """Forget the faults that end while their page waits. It will not name them, so their return rings."""
+        if not response.held_faults:
+            return
+        known = response.known
+        if incident.headline.ended_ms is None:
+            known.faults -= response.held_faults & dict(known.ends_ms).keys()
+        size = outage_size(incident)
+        may_double = self._cluster.shards.count_threatened() - size >= max(1, size)
+        if not may_double or self._time.now_ms - known.news_ms >= MAX_HOLD_MS:
+            response.held_faults = frozenset()
 
     def _add_silences(self, record: Record) -> None:
         """Add the silences for the cluster or for a node of the incident that have held since its start."""
