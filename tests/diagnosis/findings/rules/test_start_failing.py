@@ -128,6 +128,36 @@ class StartTests(DeathTests):
             self.wait_until(60)
             self.assertEqual(self.cluster.kinds(), kinds, seconds)
 
+    def start_in_65_s(self) -> None:
+        self.restart()
+        self.confirm()
+        self.cluster.write(62, 1, 2)
+        self.cluster.report("Alive", [3], by=[3])
+        self.cluster.open_shards(3)
+
+    def reasons_without_node_2(self) -> dict[str, int]:
+        self.cluster.kill(2)
+        self.cluster.wait(5)
+        return self.cluster.reasons()
+
+    def test_the_reports_about_a_slow_start_end_when_its_node_works(self) -> None:
+        self.start_in_65_s()
+        self.assertEqual(self.cluster.verdicts()[3], "up")
+        self.cluster.write(25, 1, 2, 3)
+        self.assertFalse(self.cluster.folds.cluster.members[3].missed_by)
+        self.assertEqual(self.reasons_without_node_2(), {"majority": 2})
+
+    def test_a_slow_start_that_stores_no_writes_may_be_inside_a_partition(self) -> None:
+        self.start_in_65_s()
+        self.cluster.wait(100)
+        self.assertEqual(self.reasons_without_node_2(), {"majority-unseen": 2})
+
+    def test_a_slow_start_that_reports_the_others_is_partitioned(self) -> None:
+        self.start_in_65_s()
+        self.cluster.report("Suspect", [1, 2], by=[3])
+        self.cluster.write(9, 1, 2)
+        self.assertEqual(self.cluster.verdicts(), {1: "up", 2: "up", 3: "partitioned"})
+
     def test_a_second_process_that_has_connected_for_a_moment_starts_no_restart_loop(self) -> None:
         real = self.cluster.mark(3, connected=True)
         self.restart()

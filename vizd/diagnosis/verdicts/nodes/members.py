@@ -418,6 +418,18 @@ class Members:
         if not keeps_reports:
             self.overrule_links(node, self.evidence.keys(), before_ms=NEVER_MS)
 
+    def doubt_reports(self, node: int) -> None:
+        """Turn the reports about a node into doubts, because it has only now got through a start that seemed stuck.
+
+        They show only that it had not started. But it may have started inside a partition, which nobody reports again.
+        """
+        member = self.evidence[node]
+        reports = self.reports.about(node).values()
+        if reports:
+            confirmed_by = {report.reporter for report in reports if report.state == CONFIRMED}
+            member.inherit_doubts(member.missed_by | confirmed_by, is_unproven=True)
+            self.end_reports(node)
+
     # Who is a member.
 
     def get_or_add(self, node: int) -> Member:

@@ -99,6 +99,9 @@ class SwimEvents:
         member = members.get(event.node)
         if member is None or member.is_watched:
             return
+        has_started_late = member.awaits_swim and not member.awaits_contact and not member.has_contact
+        if has_started_late and event.kind == "Alive":
+            members.doubt_reports(event.node)
         member.reports_swim = True
         member.awaits_swim = False
         if event.data["node"] == event.node:

@@ -59,7 +59,8 @@ class ReplicaFsyncs:
         may_store_vote = self._time.now_ms - shard.leadership.voted_ms <= _ELECTION_FSYNCS_MS
         if not (replica.counts_writes or may_store_vote) and node in self._members.evidence:
             self._members.note_work(node, self._time.now_ms)
-        if self._members.deaths.is_awaiting_work(node):
+        is_doubted = node in self._members.evidence and self._members[node].is_unproven and not may_store_vote
+        if is_doubted or self._members.deaths.is_awaiting_work(node):
             self._note_teamwork(shard, node)
         was_disk_doubted = self._disks.count_fsync(node)
         if was_disk_doubted:
@@ -101,6 +102,8 @@ class ReplicaFsyncs:
             return
         if {node, shard.leadership.winner} <= writing_replicas(shard, self._time):
             self._members.deaths.note_teamwork(node)
+            if node != shard.leadership.winner:
+                self._members[node].note_contact()
 
     def _note_contacts(self, shard: Shard, leader: int) -> None:
         """Record that the replicas which store writes together with their leader have contact with the cluster."""
