@@ -33,6 +33,8 @@ class RecordedTests(SynchronousTestCase):
         steps = sorted(
             (step for incident in incidents.values() for step in incident.steps), key=lambda step: step.at_ms
         )
+        restart, *steps = steps
+        self.assertEqual(restart.text, "Node 1 had restarted 19 s earlier.")
         for name in ("node1", "node2"):
             steps_ms = [step.at_ms for step in steps if step.text.startswith(f"Node {name[-1]}")]
             self.assertLess(abs(steps_ms[0] - away[name]["from_ms"]), 1_000, name)

@@ -29,6 +29,7 @@ from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, gr
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.incidents.tracking.series import BEGAN, REPEATED, Series
 from vizd.diagnosis.verdicts.labels import Labels
+from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 from vizd.eventlog.marks import CLOSED, SILENT
 
@@ -83,7 +84,8 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
     # ``earlier_steps`` already describe the others.
     new_series = [series for series in sorted(all_series, key=_order) if series.at_ms > record.earlier_ms]
     outage_steps = [series for series in new_series if series.is_outage]
-    other_steps = _in_order([*record.earlier_steps, *(series for series in new_series if not series.is_outage)])
+    other_series = [series for series in new_series if not series.is_outage]
+    other_steps = _in_order([*record.earlier_steps, *_restart_steps(record, labels), *other_series])
     total = len(outage_steps) + len(other_steps)
 
     # Outages get their room first, but leave up to half of it to the other steps, which show their causes.
@@ -248,6 +250,16 @@ def _subject(kind: str, numbers: Collection[int]) -> dict[str, Any]:
     if len(listed) == 1:
         return {kind: listed[0]}
     return {f"{kind}s": listed}
+
+
+def _restart_steps(record: Record, labels: Labels) -> Iterator[Step]:
+    """Yield the steps of ``Record.restarts_ms``. No step precedes its incident, so an earlier one gives its age."""
+    for nodes in _divide(record.restarts_ms, record.restarts_ms.__getitem__, _NODES_TOGETHER_MS):
+        at_ms = record.restarts_ms[nodes[0]]
+        age_ms = record.from_ms - at_ms
+        template = "{node} restarted" if age_ms < 1_000 else f"{{node}} had restarted {duration_text(age_ms)} earlier"
+        text = labels.sentence(labels.clause(template, nodes))
+        yield Step(max(at_ms, record.from_ms), text, subject=_subject("node", nodes))
 
 
 # The steps of absences.

@@ -20,6 +20,7 @@ from vizd.diagnosis.incidents.tracking.absences import Absences
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.incidents.tracking.related import TOGETHER_MS, IncidentIndex
+from vizd.diagnosis.incidents.tracking.restarts import restarts_before
 from vizd.diagnosis.incidents.tracking.suspects import Suspects
 from vizd.diagnosis.verdicts.cluster import Cluster
 
@@ -152,6 +153,9 @@ class Groups:
                 if absence.incident is None:
                     record.add_absence(absence)
                     index.add_absence(record, absence)
+            if problem.shard is not None:
+                for node, at_ms in restarts_before(self._cluster, [problem.shard], record.from_ms).items():
+                    record.add_restart(node, at_ms)
 
     def _sharing_outage(self, problem: Problem) -> list[Record]:
         """Return the incident about a failed replica, if shards stop because another one fails while it sends data."""

@@ -65,6 +65,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar quiet_ms: since when no problem keeps it open, see ``has_worst_problem``; ``None`` while one does.
     :ivar broken_links: those of the nodes that are partitioned now.
     :ivar steadiest_links: of the earlier values of ``broken_links``, the one that lasted longest.
+    :ivar restarts_ms: when replicas of its shards restarted shortly before it, by node. None of its absences has these.
     :ivar response: what operators have done about it.
 
     What this has meant for writes. ``impact`` keeps the times up to date:
@@ -130,6 +131,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     risk_spans: tuple[tuple[int, int], ...] = ()
     response: Response = msgspec.field(default_factory=Response)
     time_in_outage: Stopwatch = Stopwatch()
+    restarts_ms: dict[int, int] = {}
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -246,6 +248,15 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         absence.incident = self.id
         self.absences.append(absence)
         self.from_ms = min(self.from_ms, absence.since_ms)
+        if absence.since_ms <= self.restarts_ms.get(absence.node, 0):
+            del self.restarts_ms[absence.node]
+
+    def add_restart(self, node: int, at_ms: int) -> None:
+        """Note the restart of a replica, unless an absence describes it."""
+        if node in self.restarts_ms:
+            return
+        if not any(absence.node == node and absence.since_ms <= at_ms for absence in self.absences):
+            self.restarts_ms[node] = at_ms
 
     def include(self, other: Record) -> None:
         """Take over the problems, absences and impact of another incident. Its measurements are dropped."""
@@ -253,6 +264,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
             self.add_problem(problem)
         for absence in other.absences:
             self.add_absence(absence)
+        for node, at_ms in other.restarts_ms.items():
+            self.add_restart(node, at_ms)
         # The other one may have rules whose problems it has dropped.
         self.rules = dict.fromkeys(other.rules, 0) | self.rules
         self.from_ms = min(self.from_ms, other.from_ms)
