@@ -110,12 +110,13 @@ class Recording(SimulatedDaemon):
     :ivar samples: what the daemon said, twice a second.
     """
 
-    def __init__(self, name: str, *, without: str = "", from_ms: int = 0) -> None:
+    def __init__(self, name: str, *, without: str = "", from_ms: int = 0, tick_ms: int = 100) -> None:
         """
         :param without: the name of a node that does not publish.
         :param from_ms: the daemon receives nothing before this time, as if it started then without a log.
+        :param tick_ms: the length of a window. Shorter ones show more of the reports that last only a moment.
         """
-        super().__init__()
+        super().__init__(tick_ms)
         self.truth, all_lines = read_recording(name)
         lines = deque(with_late_daemon(without_node(all_lines, without), from_ms))
         self.samples: list[Sample] = []

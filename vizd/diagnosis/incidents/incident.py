@@ -212,6 +212,7 @@ class Headline:
     :ivar stops: the shards that take no writes or are at risk, the newest stop first; at most ``MAX_NUMBERS``.
     :ivar failed_disks: the disks under these shards whose probes fail, even if they are no problems yet.
     :ivar recurring_shards: those whose writes keep stopping; at most ``MAX_NUMBERS``.
+    :ivar disputed_nodes: they all send data, and their reports about each other keep changing; at most ``MAX_NUMBERS``.
     """
 
     clause: str = ""
@@ -240,6 +241,7 @@ class Headline:
     stops: tuple[Stop, ...] = ()
     failed_disks: tuple[Outline, ...] = ()
     recurring_shards: tuple[int, ...] = ()
+    disputed_nodes: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -153,7 +153,10 @@ class SwimFlapping(Rule):
         began="{node} began to flap",
     )
     advice = Guidance(
-        action="Check {node} for packet loss and for a lack of CPU time.",
+        action=(
+            "Check {node} and the nodes that suspected [it|them] for packet loss and for a lack of CPU time."
+            " A slow node also suspects healthy ones."
+        ),
         check="Look at which nodes suspected {node} around {since}.",
         event_types="swim",
     )

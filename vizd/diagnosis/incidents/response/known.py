@@ -140,7 +140,8 @@ class Known(msgspec.Struct):
         if now_ms - self.page_ms < _FURTHER_LOW_SPACE_MS and any(fault.kind == LOW_SPACE for fault in self.faults):
             news = {fault for fault in news if fault.kind != LOW_SPACE}
         if outage_size(incident) and not circumstances.silenced.covers(OUTAGE):
-            news |= self._news_of_shards(incident, present, circumstances, has_new_cause=bool(unknown))
+            causes = unknown - _gossip_of(incident)
+            news |= self._news_of_shards(incident, present, circumstances, has_new_cause=bool(causes))
         return news
 
     def find_silenced(self, incident: Incident, circumstances: Circumstances) -> set[Fault]:
@@ -180,7 +181,7 @@ class Known(msgspec.Struct):
         self.faults |= added | {each for each in named if each.is_of_node and not circumstances.silenced.covers(each)}
 
         outage = self.outage
-        if any(fault.is_of_node for fault in added):
+        if any(fault.is_of_node for fault in added - _gossip_of(incident)):
             outage.has_spread = False
         elif OUTAGE in news and outage.size and not (outage.is_only_risk and outage.certain_ms):
             outage.has_spread = True
@@ -352,7 +353,9 @@ class Known(msgspec.Struct):
         # A shard that kept stopping is worse off if it now stays stopped. A start of the daemon dates stops anew.
         _, resumed_ms = circumstances.pause_ms
         known_until_ms = max(self.page_ms, resumed_ms + 2 * RECONNECT_MS)
-        recurring = set(incident.headline.recurring_shards)
+        # But behind a bad link that gossip hides, long stops and short ones alternate all the time.
+        is_only_gossip = bool(incident.headline.disputed_nodes) and present.starts_ms.keys() <= _gossip_of(incident)
+        recurring = set() if is_only_gossip else set(incident.headline.recurring_shards)
         returns_ms = [
             stop.from_ms
             for stop in incident.headline.stops
@@ -365,6 +368,11 @@ class Known(msgspec.Struct):
         if outage.has_doubled(incident, now_ms - self.news_ms) and (has_long_stop or not is_mending):
             return {OUTAGE if may_spread else GROWTH}
         return {OUTAGE} if has_long_stop and may_spread else set()
+
+
+def _gossip_of(incident: Incident) -> set[Fault]:
+    """Return the faults that may show only a change in who reports whom. They are no new cause of an outage."""
+    return {Fault(MINOR, node) for node in incident.headline.disputed_nodes}
 
 
 def _alike_kinds(fault: Fault, present: PresentFaults) -> Sequence[str]:

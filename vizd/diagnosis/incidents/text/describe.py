@@ -37,6 +37,7 @@ from vizd.diagnosis.incidents.text.sentences import problem_clause
 from vizd.diagnosis.incidents.text.steps import steps_of
 from vizd.diagnosis.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
 from vizd.diagnosis.incidents.tracking.absence import EXPIRED, SUSPECTED, Absence
+from vizd.diagnosis.incidents.tracking.disputes import disputed_nodes
 from vizd.diagnosis.incidents.tracking.impact import impact_clauses, impact_of
 from vizd.diagnosis.incidents.tracking.problem import (
     CRITICAL,
@@ -200,6 +201,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     without_data = {absence.node for absence in cause.absences if absence.kind not in harmless_kinds}
     looping = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
     effects = effects_of(cluster, affected, lasting, text.sides)
+    disputed = disputed_nodes(record.absences, cluster.members)
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
@@ -211,6 +213,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         is_recurring=bool(affected.recurring),
         failed_disks=_failed_disks(cluster, affected, lasting),
         recurring_shards=tuple(sorted(affected.recurring)[:MAX_NUMBERS]),
+        disputed_nodes=tuple(sorted(disputed)[:MAX_NUMBERS]),
         stops=affected.newest_stops(lasting, MAX_NUMBERS),
         down_nodes=tuple(sorted(down)),
         away_nodes=tuple(sorted(down | without_data)),

@@ -1,0 +1,42 @@
+"""Reports of Swim that change from one pair of nodes to another are one fault."""
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.notified_cluster import NotifiedCluster
+from tests.support.sim.recordings import Recording
+
+SECOND_FAULT_MS = 260_000
+
+
+class DisputeTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.cluster = NotifiedCluster(shards=3)
+        self.cluster.wait(20)
+        self.cluster.report("Suspect", [3], by=[1, 2])
+        self.cluster.wait(3)
+
+    def move_reports_to_node_2(self) -> None:
+        self.cluster.report("Alive", [3], by=[1, 2])
+        self.cluster.report("Suspect", [2], by=[1, 3])
+        self.cluster.wait(3)
+
+    def disputed(self) -> set[int]:
+        return {node for each in self.cluster.incidents.open_incidents() for node in each.headline.disputed_nodes}
+
+    def test_reports_are_disputed_once_they_have_changed(self) -> None:
+        self.assertEqual(self.disputed(), set())
+        self.move_reports_to_node_2()
+        self.assertEqual(self.disputed(), {1, 2, 3})
+
+    def test_a_node_that_sends_no_data_ends_the_dispute_and_pages(self) -> None:
+        self.move_reports_to_node_2()
+        self.cluster.kill(2)
+        self.cluster.wait(10)
+        self.assertEqual(self.disputed(), set())
+        self.assertIn("failure", self.cluster.kinds())
+
+
+class RealTests(SynchronousTestCase):
+    def test_a_slow_link_rings_once(self) -> None:
+        recording = Recording("restarts/slow-link", tick_ms=50)
+        self.assertEqual([at_ms for at_ms in recording.messages.alarms_ms if at_ms < SECOND_FAULT_MS], [144_000])
