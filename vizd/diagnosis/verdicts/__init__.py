@@ -11,11 +11,11 @@ judged, in this order:
   ``replicas``, ``replica_fsyncs`` and ``disks``. ``disk_pauses`` judges the disks that have no fsyncs, and
   ``disk_probes`` has what the nodes report about them, with the trend of their ``free_space``.
 - ``shards`` decides which shards need a new verdict, and ``quorum`` counts their replicas. ``shard_verdict`` makes the
-  verdict from the answers of ``shard_leader``, ``shard_writes`` with ``shard_recovery``, and ``shard_risk``.
-  ``new_writes`` overrules these answers if a shard applies writes nevertheless.
+  verdict from the answers of ``shard_leader``, ``shard_writes`` with ``shard_recovery``, and ``shard_risk`` with
+  ``risk_rules``. ``new_writes`` overrules these answers if a shard applies writes nevertheless.
 - ``status`` stores the verdicts, and ``status_history`` the earlier ones.
 - ``labels`` names the nodes in sentences, and ``phrases`` has other parts of sentences.
 
-``docs/reference/verdicts.md`` has the tables of all verdicts, and the reasons for them.
-``docs/internals/verdicts.md`` says which evidence outranks which.
+``docs/reference/verdicts.md`` has the tables of all verdicts. ``docs/internals/verdicts.md`` has the reasons for them,
+and says which evidence outranks which.
 """
