@@ -6,7 +6,7 @@ from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.stories.judge import judge
 from tests.support.stories.play import play
-from tests.support.stories.story import Fault, Kind, Span, Story
+from tests.support.stories.story import DaemonFault, Fault, Kind, Span, Story
 from tests.support.stories.timeline import timeline
 
 
@@ -15,6 +15,11 @@ class StoryTests(SynchronousTestCase):
         outcome = play(story)
         self.assertEqual(judge(story, outcome), [], timeline(story, outcome))
         self.assertEqual(len(outcome.rings), rings, timeline(story, outcome))
+
+    def test_a_restart_and_two_leaves_in_a_pause_are_no_stop_of_the_whole_cluster(self) -> None:
+        faults = Fault(Kind.LEAVE, 10, {2: 22}), Fault(Kind.LEAVE, 26, {1: 95, 3: 95})
+        for daemon_fault in DaemonFault.FREEZE, DaemonFault.RESTART:
+            self.check(Story(1, 3, faults, downtimes=(Span(20, 45),), daemon_fault=daemon_fault), rings=1)
 
     def test_a_restart_during_a_stall_rings_once(self) -> None:
         self.check(Story(40489, 5, (Fault(Kind.STALL, 45, {1: 73}),), downtimes=(Span(51, 58),)), rings=1)

@@ -18,6 +18,7 @@ def restarts_before(cluster: Cluster, shards: Iterable[int], from_ms: int) -> di
     for node in sorted(replicas):
         member = cluster.members.get(node)
         # A process that is not new has only got its number back from another one.
-        if member is not None and member.is_restart and member.is_new and member.process_ms >= from_ms - _CAUSE_MS:
-            restarts_ms[node] = member.process_ms
+        has_restarted = member is not None and member.is_restart and member.is_new
+        if has_restarted and cluster.members[node].running_since_ms >= from_ms - _CAUSE_MS:
+            restarts_ms[node] = cluster.members[node].running_since_ms
     return restarts_ms

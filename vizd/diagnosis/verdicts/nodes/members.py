@@ -229,11 +229,14 @@ class Members:
     def planned_start_ends_ms(self, nodes: Iterable[int]) -> int | None:
         """If some nodes had all left in order, and only a part of them is back: return when the others are overdue."""
         members = [self.evidence[node] for node in nodes if node in self.evidence]
-        starts_ms = [member.process_ms for member in members if not member.has_left]
-        if not 0 < len(starts_ms) < len(members):
+        returned = [member for member in members if not member.has_left]
+        if not 0 < len(returned) < len(members):
             return None
         last_stop_ms = max(member.left_ms or member.former_left_ms or NEVER_MS for member in members)
-        return min(starts_ms) + PLANNED_START_MS if last_stop_ms <= min(starts_ms) else None
+        # After a pause of the daemon, a node connects late. If it ran before the others left, they were never all away.
+        if any(member.running_since_ms < last_stop_ms for member in returned):
+            return None
+        return min(member.process_ms for member in returned) + PLANNED_START_MS
 
     def has_report_between(self, one: int, other: int) -> bool:
         """Return whether one of two nodes reports that it can't reach the other."""

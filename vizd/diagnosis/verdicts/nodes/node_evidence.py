@@ -9,7 +9,7 @@ from collections.abc import Collection, Set
 
 import msgspec
 
-from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.event import NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.reports import Report
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
@@ -71,6 +71,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar name: the full name of the node; ``None`` if it is not known.
     :ivar incarnation: identifies the process; ``None`` if the node has never published.
     :ivar process_ms: when its process first connected.
+    :ivar first_swim_ms: the time of the earliest Swim event of its process; ``NEVER_MS`` if it has sent none.
     :ivar is_restart: this process has replaced another one.
     :ivar former_left_ms: when that process left; ``None`` if it has not left in order.
     :ivar awaits_contact: it has restarted, and has not been seen working with another node since.
@@ -177,6 +178,7 @@ class Member(msgspec.Struct, array_like=True):
     twins_ms: dict[int, int] = {}
     gap_from_ms: int = 0
     voters: int = 0
+    first_swim_ms: int = NEVER_MS
 
     @property
     def is_watched(self) -> bool:
@@ -197,6 +199,11 @@ class Member(msgspec.Struct, array_like=True):
     def has_left(self) -> bool:
         """Whether Swim has reported that it leaves."""
         return self.left_ms is not None and not self.awaited_until_ms
+
+    @property
+    def running_since_ms(self) -> int:
+        """Since when its process is known to run. It can have started long before the daemon could hear of it."""
+        return min(self.process_ms, self.first_swim_ms)
 
     @property
     def is_deposed(self) -> bool:

@@ -55,7 +55,7 @@ class SwimEvents:
         # The reports of a process end when it is replaced. So one that arrives even later does not count.
         if event.is_from_replaced_process:
             return
-        self._note_reporter(event)
+        self._note_reporter(event, at_ms)
         members.deaths.process_swim_event(event, at_ms)
         is_outdated = node in members.former or self._is_outdated(event, at_ms)
         # Even after an outdated confirmation, the reporter no longer probes the node.
@@ -93,12 +93,16 @@ class SwimEvents:
         if self._facts_for_all_shards(node, member) != before:
             members.reconsider_node(node)
 
-    def _note_reporter(self, event: Event) -> None:
+    def _note_reporter(self, event: Event, at_ms: int) -> None:
         """Process that the Swim of the event's publisher runs."""
         members = self._members
         member = members.get(event.node)
         if member is None or member.is_watched:
             return
+        if at_ms < member.first_swim_ms and not event.restated:
+            member.first_swim_ms = at_ms
+            if member.former_left_ms is not None:
+                members.reconsider_node(event.node)
         has_started_late = member.awaits_swim and not member.awaits_contact and not member.has_contact
         if has_started_late and event.kind == "Alive":
             members.doubt_reports(event.node)
