@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from vizd.diagnosis.verdicts.event import Event, LogTime, group_by_mark, read_event
+from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.daemon_load import update_load
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, Member
@@ -39,6 +40,7 @@ _DECODED_TYPES = ("Swim", "Raft", "Requests", "Watch", "Shard")
 """Of most other events the verdicts need only the kind, the node and the shard, which are known without decoding."""
 _DECODED_NAMES = (*SPAN_KINDS, *PROBE_KINDS, "Lsm.Operations")
 _DECODED_KINDS = kind_table(lambda kind: kind.type.name in _DECODED_TYPES or str(kind) in _DECODED_NAMES)
+_FSYNCS = kind_table(lambda kind: str(kind) == "Wal.Fsync")
 _KINDS_OF_SPANS = frozenset(kind for kind in KINDS if str(kind) in (*SPAN_KINDS, "Lsm.L0Stall"))
 _ROLE_CHANGES = ("Leads", "Follows", "LeaderElected", "StepDown")
 """The kinds that show that a node has opened a shard, or has started or ceased to lead one."""
@@ -131,6 +133,8 @@ class Cluster:
                 event = read_event(window, index, mark, is_replaced=is_replaced)
                 self.events[index] = event
                 self._process_event(event)
+        if self.members.deaths.by_node:
+            self._date_fsyncs_of_twins(window)
         self.shards.events.process_facets(window.facets)
         for leader in self.shards.events.new_leaders:
             self.shards.process_win(leader)
@@ -138,6 +142,16 @@ class Cluster:
         for leader in self.shards.events.new_leaders:
             if not leader.is_first:
                 self.history.append_election(self.time.now_ms, leader.shard)
+
+    def _date_fsyncs_of_twins(self, window: Window) -> None:
+        """Find out whether a twin has stored writes while it was refused. No other verdict decodes an fsync."""
+        twins = self.members.deaths.twins_without_work()
+        if not twins:
+            return
+        for mark_index, mark, indexes in group_by_mark(window, window.indexes_of(_FSYNCS)):
+            if mark is not None and mark.publisher.node in twins and indexes and mark_index not in self.replaced_marks:
+                oldest = read_event(window, indexes[0], mark, is_replaced=False)
+                self.members.deaths.note_activity(oldest.node, event_time_ms(oldest, self.members, self.time.now_ms))
 
     def _forget_simulation(self) -> None:
         """Drop all evidence, because the real nodes and shards that follow may have the same numbers."""

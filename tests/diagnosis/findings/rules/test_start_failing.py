@@ -239,6 +239,33 @@ class TwinTests(DeathTests):
         self.cluster.revive(3)
         self.assertEnds()
 
+    def deploy_after_a_confirmed_death(self) -> None:
+        """As in NoriKV, the others do not report the return, and no longer probe the node."""
+        self.cluster.kill(3)
+        self.cluster.start(3)
+        self.cluster.report("Alive", [3], by=[3])
+        self.cluster.write(70, 1, 2, 3)
+        self.cluster.received.clear()
+        self.take_over()
+
+    def test_the_alert_about_a_deploy_closes_when_it_stores_writes_with_its_leader(self) -> None:
+        self.deploy_after_a_confirmed_death()
+        # The log shows the end of the old process a moment after the first fsync of the new one.
+        self.cluster.send(self.cluster.event("Wal.Fsync", 3, age_ms=500, owner=0, node=3, ms=1))
+        self.cluster.write(10, 1, 2)
+        self.cluster.write(8, 1, 2, 3)
+        self.cluster.wait(10)
+        self.assertPagedOnce(self.TITLE)
+        self.cluster.write(3, 1, 2, 3)
+        self.assertEnds()
+
+    def test_the_fsyncs_of_a_twin_that_has_stored_writes_before_hide_no_death(self) -> None:
+        self.deploy_after_a_confirmed_death()
+        self.cluster.send(self.cluster.event("Wal.Fsync", 3, age_ms=3_000, owner=0, node=3, ms=1))
+        self.cluster.write(90, 1, 2, 3)
+        self.assertPagedOnce(self.TITLE)
+        self.assertEqual(self.open_titles(), [self.TITLE])
+
     def test_the_alert_about_a_death_stays_open_when_a_twin_takes_the_number(self) -> None:
         self.cluster.send(marks=[PublisherMark(PublisherId(3, "db-3", 2), first_seq=1, last_seq=0, refused=True)])
         self.cluster.kill(3)

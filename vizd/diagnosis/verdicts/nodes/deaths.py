@@ -121,6 +121,10 @@ class Deaths:
         death = self.by_node.get(node)
         return death is not None and death.is_of_twin and death.is_unseen and not death.runs_until_ms
 
+    def twins_without_work(self) -> set[int]:
+        """Return the nodes whose number a twin has that is not known to have worked elsewhere."""
+        return {node for node, death in self.by_node.items() if death.is_of_twin and not death.has_twin_worked}
+
     def is_held_dead(self, node: int) -> bool:
         """Return whether the others hold a node dead, and its successor would show that it works, if it did."""
         death = self.by_node.get(node)
@@ -255,11 +259,12 @@ class Deaths:
     def note_activity(self, node: int, at_ms: int) -> None:
         """Record that the process of a node has worked with some cluster at this time."""
         death = self.by_node.get(node)
-        if death is not None and death.is_of_twin and at_ms < death.ended_ms and not death.has_twin_worked:
+        # In a deploy, the successor can begin to work before the log shows the end of the old process.
+        if death is not None and death.is_of_twin and at_ms < death.ended_ms - DATING_MS and not death.has_twin_worked:
             self.by_node[node] = replace(death, has_twin_worked=True)
 
     def note_teamwork(self, node: int) -> None:
-        """Record that the process of a node has won an election, or applied a write together with its leader."""
+        """Record that the process of a node has won an election, or has written together with its leader."""
         death = self.by_node.get(node)
         if death is None or not death.died_ms:
             return

@@ -95,15 +95,18 @@ class ReplicaFsyncs:
     def _note_teamwork(self, shard: Shard, node: int) -> None:
         """Record that a new process works, if it stores writes together with its leader long after its start.
 
-        A start has fsyncs too, even one that fails. And those of a twin may belong to another cluster.
+        A start has fsyncs too, even one that fails.
         """
+        members = self._members
         open_ms = self._time.now_ms - shard.group.replicas[node].first_s * 1_000
-        if open_ms < CATCHING_UP_MS or self._members.deaths.is_intruder(node):
+        # The fsyncs of a process with another name may belong to another cluster. ``deaths`` judges those of a twin.
+        if open_ms < CATCHING_UP_MS or members.contests.is_intruder(node):
             return
-        if {node, shard.leadership.winner} <= writing_replicas(shard, self._time):
-            self._members.deaths.note_teamwork(node)
-            if node != shard.leadership.winner:
-                self._members[node].note_contact()
+        leader = shard.leadership.current_winner(members)
+        if {node, leader} <= writing_replicas(shard, self._time):
+            members.deaths.note_teamwork(node)
+            if node != leader and not members.deaths.is_intruder(node):
+                members[node].note_contact()
 
     def _note_contacts(self, shard: Shard, leader: int) -> None:
         """Record that the replicas which store writes together with their leader have contact with the cluster."""
