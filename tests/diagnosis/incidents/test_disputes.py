@@ -28,6 +28,11 @@ class DisputeTests(SynchronousTestCase):
         self.move_reports_to_node_2()
         self.assertEqual(self.disputed(), {1, 2, 3})
 
+    def test_the_advice_then_singles_out_no_node(self) -> None:
+        self.move_reports_to_node_2()
+        [advice] = self.cluster.one().advice
+        self.assertIn("Check the network between nodes 1, 2 and 3. Swim's reports keep changing", advice.text)
+
     def test_a_node_that_sends_no_data_ends_the_dispute_and_pages(self) -> None:
         self.move_reports_to_node_2()
         self.cluster.kill(2)
@@ -40,3 +45,5 @@ class RealTests(SynchronousTestCase):
     def test_a_slow_link_rings_once(self) -> None:
         recording = Recording("restarts/slow-link", tick_ms=50)
         self.assertEqual([at_ms for at_ms in recording.messages.alarms_ms if at_ms < SECOND_FAULT_MS], [144_000])
+        advice = {text for sample in recording.samples if sample.at_ms >= 144_000 for text in sample.advice}
+        self.assertEqual([text for text in advice if "node 2 and the other" in text or "log of node 2" in text], [])

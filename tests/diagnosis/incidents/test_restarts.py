@@ -30,10 +30,17 @@ class RestartTests(SynchronousTestCase):
         self.assertEqual((restart.text, restart.subject), ("Node 3 had restarted 1 min 40 s earlier.", {"node": 3}))
         self.assertEqual((restart.at_ms, storm.at_ms), (incident.from_ms, incident.from_ms))
 
+    def test_the_advice_names_the_node(self) -> None:
+        first, *_ = storm_after_restart(100).advice
+        self.assertIn("Check whether node 3 has caught up since its restart.", first.text)
+
     def test_an_older_restart_and_that_of_another_shard_are_left_out(self) -> None:
         for incident in storm_after_restart(125), storm_after_restart(100, shards_of_node_3=(1,)):
             self.assertNotIn("restarted", " ".join(step.text for step in incident.steps))
 
     def test_a_real_storm_begins_with_the_restart(self) -> None:
-        [incident] = played("restarts/unrepaired-busy").incidents.between(None, None)
+        recording = played("restarts/unrepaired-busy")
+        [(_, message)] = recording.messages.received
+        self.assertIn("What to do: Check whether node 0 has caught up since its restart.", message.body)
+        [incident] = recording.incidents.between(None, None)
         self.assertEqual(incident.steps[0].text, "Node 0 restarted.")

@@ -27,6 +27,7 @@ from vizd.diagnosis.incidents.tracking.problem import (
     shards_of,
     start_of,
 )
+from vizd.diagnosis.incidents.tracking.restarts import restarts_before
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.partitions import Sides
@@ -56,11 +57,13 @@ def present_advice(
     sides: Sides,
     lost: LostMajorities,
     at_risk: Collection[int] = (),
+    disputed: Set[int] = frozenset(),
 ) -> tuple[Advice, ...]:
     """Return the advice while problems last, the most urgent first.
 
     :param sides: those of a partition; empty if there is none.
     :param at_risk: the shards that its impact counts, even if they have no problem of their own yet.
+    :param disputed: the nodes whose reports about each other keep changing.
     """
     # Nobody has to start a node that is in a restart loop: its supervisor does.
     looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
@@ -70,16 +73,24 @@ def present_advice(
     unexplained = [absence for absence in absences if absence.node not in explained_nodes]
     # A node that has left in order is needed only if shards have no majority without it.
     missed = [absence for absence in unexplained if absence.kind != LEFT or lost.shard_count]
+    # Reports that keep changing single out no node, unless they show the sides of a partition.
+    unclear = set() if sides else disputed
+    gossip = [problem for problem in lasting if problem.node in unclear and _is_report_of_swim(problem)]
+    missed = [absence for absence in missed if absence.node not in unclear]
     outages = _outage_statuses(cluster, lasting, at_risk)
+    restarted = _restarted_replicas(cluster, lasting) - explained_nodes
     actions = [
         *_ending_actions(cluster, outages),
+        *([_dispute_advice(cluster, unclear)] if gossip else []),
         *node_actions(cluster, missed, sides, lost),
         *_shard_actions(cluster, outages, explained_nodes),
-        *_progress_checks(cluster, outages),
+        *_progress_checks(cluster, outages, restarted),
     ]
 
     has_cause = bool(actions or explained_nodes) or any(problem.harms_writes_of_node for problem in lasting)
-    uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
+    if restarted and not has_cause:
+        actions.append(_restart_advice(cluster, restarted))
+    uncovered = (each for each in _uncovered_problems(cluster, lasting, has_cause=has_cause) if each not in gossip)
     of_rules = _advice_of_rules(cluster, uncovered)
 
     in_order = [
@@ -256,8 +267,31 @@ def _ending_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterat
             return
 
 
-def _progress_checks(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
-    """Yield what to check if the writes of shards do not get through, although these have a majority."""
+def _is_report_of_swim(problem: Problem) -> bool:
+    return problem.traits.is_absence or problem.traits.is_sign_of_partition
+
+
+def _dispute_advice(cluster: Cluster, nodes: Set[int]) -> Advice:
+    template = "Check the network between {node}. Swim's reports keep changing, so they do not show which link is bad."
+    return Advice(cluster.members.labels.clause(template, nodes))
+
+
+def _restarted_replicas(cluster: Cluster, lasting: Sequence[Problem]) -> set[int]:
+    """Return the nodes whose restart can explain the problems of whole shards."""
+    shards = shards_of(problem for problem in lasting if problem.node is None)
+    return set(restarts_before(cluster, shards, start_of(lasting))) if shards else set()
+
+
+def _restart_advice(cluster: Cluster, nodes: Set[int]) -> Advice:
+    template = "Check whether {node} [has|have] caught up since [its restart|their restarts]."
+    return Advice(f"{cluster.members.labels.clause(template, nodes)} {_SEE_TROUBLESHOOTING}")
+
+
+def _progress_checks(cluster: Cluster, statuses: Sequence[ShardStatus], restarted: Set[int]) -> Iterator[Advice]:
+    """Yield what to check if the writes of shards do not get through, although these have a majority.
+
+    :param restarted: the replicas that have restarted shortly before their trouble, or since.
+    """
     now_ms = cluster.time.now_ms
     probes = cluster.shards.disks.probes
     shards = [cluster.shards.evidence[status.shard] for status in statuses]
@@ -268,8 +302,10 @@ def _progress_checks(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Itera
     if slow and HANGING not in map(probes.state, slow):
         template = "Check the [disk|disks] of {node}[|, and what they share]: NoriKV waits for a slow replica."
         yield Advice(cluster.members.labels.clause(template, slow))
+    elif electing and not slow and restarted:
+        yield _restart_advice(cluster, restarted)
     elif electing and not slow:
-        yield Advice(f"Check the CPU load of the replicas, and whether one has restarted. {_SEE_TROUBLESHOOTING}")
+        yield Advice(f"Check the CPU load of the replicas, and the network between them. {_SEE_TROUBLESHOOTING}")
 
 
 def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus], failed: Set[int | None]) -> Iterator[Advice]:

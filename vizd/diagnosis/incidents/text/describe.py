@@ -229,7 +229,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         headline=headline,
         impact=replace(impact, at_risk_now=at_risk_now),
         advice=present_advice(
-            cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected), long_at_risk
+            cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected), long_at_risk, disputed
         ),
         measured=current_changes(record.measured, cluster),
         effects=effects,
