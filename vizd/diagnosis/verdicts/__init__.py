@@ -14,6 +14,7 @@ judged, in this order:
   verdict from the answers of ``shard_leader``, ``shard_writes`` with ``shard_recovery``, and ``shard_risk`` with
   ``risk_rules``. ``new_writes`` overrules these answers if a shard applies writes nevertheless.
 - ``status`` stores the verdicts, and ``status_history`` the earlier ones.
+- ``timings`` has how long NoriKV takes to suspect a node, to elect a leader or to start.
 - ``labels`` names the nodes in sentences, and ``phrases`` has other parts of sentences.
 
 ``docs/reference/verdicts.md`` has the tables of all verdicts. ``docs/internals/verdicts.md`` has the reasons for them,

@@ -15,14 +15,13 @@ from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.status import DEAD, FORGOTTEN, LEFT, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
+from vizd.diagnosis.verdicts.timings import GOSSIP_MS
 from vizd.eventlog.marks import CLOSED
 from vizd.eventlog.window import Position
 from vizd.util.rounding import round_up
 
 __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 
-_GOSSIP_MS = 2_000
-"""Within this time, other nodes may still report a suspicion that the first one has already withdrawn."""
 _MAX_EARLIER_REPORTERS = 100
 """The most reporters of a suspicion that are kept beside the newest one, to limit the memory in a large cluster."""
 _MIN_LOOP_LAPSE_MS = 25_000
@@ -199,7 +198,7 @@ class SwimFlapping(Rule):
         """
         reporters = self._reporters.get(node, [])
         suspicions = self._suspicions.get(node)
-        is_last_recent = bool(suspicions) and self.cluster.time.now_ms - suspicions[-1].at_ms < _GOSSIP_MS
+        is_last_recent = bool(suspicions) and self.cluster.time.now_ms - suspicions[-1].at_ms < GOSSIP_MS
         # A further reporter may just be late with the last suspicion. A repeated reporter means a new suspicion.
         may_be_same_suspicion = is_last_recent and reporter not in reporters
         if was_alive and not may_be_same_suspicion:

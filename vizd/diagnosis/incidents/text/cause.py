@@ -16,13 +16,12 @@ from vizd.diagnosis.incidents.spans import ProblemSpan, join_spans, overlap
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem, cause_of
 from vizd.diagnosis.incidents.tracking.record import Record
+from vizd.diagnosis.verdicts.timings import GOSSIP_MS
 
 __all__ = ["Cause", "main_absences", "past_cause", "present_cause"]
 
 _SHORT_FACTOR = 3
 """A mere suspicion is left out if the longest absence has lasted more than this many times as long."""
-_GOSSIP_MS = 2_000
-"""A suspicion that only gossip has spread is withdrawn within this time."""
 _NOTICED_LATE_MS = 5_000
 """A failure that ended this long before an outage was found can still have caused it."""
 _RECOVERY_MS = 10_000
@@ -47,11 +46,11 @@ def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
     # The times of a node that is cut off again and again add up.
     cut_off_ms = Counter[int]()
     for absence, length_ms in zip(absences, lengths_ms, strict=True):
-        if absence.was_only_partitioned and length_ms >= _GOSSIP_MS:
+        if absence.was_only_partitioned and length_ms >= GOSSIP_MS:
             cut_off_ms[absence.node] += length_ms
     main = []
     for absence, length_ms in zip(absences, lengths_ms, strict=True):
-        counted_ms = cut_off_ms[absence.node] if length_ms >= _GOSSIP_MS else length_ms
+        counted_ms = cut_off_ms[absence.node] if length_ms >= GOSSIP_MS else length_ms
         is_short_suspicion = absence.end is not None and counted_ms < least_ms and absence.was_only_partitioned
         if not is_short_suspicion and not absence.is_reconnect:
             main.append(absence)

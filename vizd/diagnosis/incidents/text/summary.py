@@ -31,6 +31,7 @@ from vizd.diagnosis.verdicts.status import (
     Statuses,
     SubjectStatus,
 )
+from vizd.diagnosis.verdicts.timings import ORDINARY_ELECTION_MS
 from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["summarize", "summarize_stored"]
@@ -41,8 +42,6 @@ _LEFT_NAMED_MS = 3_600_000
 """After a node has left, the summary says so for this time."""
 _SEVERITY_BY_STAKE = {STOPPED: "critical", AT_RISK: "warning"}
 """The severity of shards without writes until their rules have waited long enough, or if these are disabled."""
-_ORDINARY_ELECTION_MS = 3_000
-"""Clients wait for an election of this length, so it does not change the summary."""
 _STARTING_MS = 10_000
 """After a restart of the cluster, its shards have this time to elect leaders. Later, they may only lack clients."""
 
@@ -250,7 +249,7 @@ def _count_ordinary_elections(cluster: Cluster) -> int:
     nodes = _count_nodes(cluster)
     if nodes["up"] < nodes["total"]:
         return 0
-    recent_ms = cluster.time.now_ms - _ORDINARY_ELECTION_MS
+    recent_ms = cluster.time.now_ms - ORDINARY_ELECTION_MS
     electing = (status for status in statuses.shards.values() if status.writes_reason == "electing")
     handed_over = (status for status in electing if status.reason == "stepped-down" and not status.at_risk)
     return sum(status.since_ms >= recent_ms for status in handed_over)

@@ -23,7 +23,6 @@ from vizd.diagnosis.incidents.text.sentences import (
 )
 from vizd.diagnosis.incidents.tracking.absence import EXPIRED, REMOVED, SUSPECTED, Absence
 from vizd.diagnosis.incidents.tracking.absences import current_links
-from vizd.diagnosis.incidents.tracking.downtime import SUSPECTED_MS
 from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, start_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -31,6 +30,7 @@ from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.partitions import Link, Sides
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED, duration_text, inflected, shard_count, upper_bound_text
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNOPENED_REASONS, UNREACHABLE
+from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS, USUAL_CONFIRMING_MS
 from vizd.eventlog.marks import CLOSED, SILENT
 
 __all__ = ["Text", "past_text", "present_text", "recovery_text", "recurrence_clause"]
@@ -43,7 +43,7 @@ _DOUBTS: Mapping[str, str] = {
 """What may be the matter with nodes that send no data, by the kind of their absence. ``_Title`` fills in the nodes."""
 _MIN_DURATION_MS = 1_000
 """A shorter duration would read as "0 s"."""
-_STEADY_LINKS_MS = 5_000
+_STEADY_LINKS_MS = USUAL_CONFIRMING_MS
 """Broken links that stay the same for this time are the partition. Swim needs as long to report all of them."""
 
 
@@ -476,7 +476,7 @@ def _absence_duration(absence: Absence, lasted_ms: int, cause: Cause) -> str:
         return f"at least {duration_text(lasted_ms)}" if absence.is_start_unknown else duration_text(lasted_ms)
     # If the daemon has not seen the stream end, the absence dates from a report, which follows the failure.
     is_dated_by_report = next(iter(absence.milestone_by_kind), None) in (SUSPECTED, PARTITIONED)
-    longest_ms = lasted_ms + SUSPECTED_MS if is_dated_by_report else lasted_ms
+    longest_ms = lasted_ms + LONGEST_SUSPECTING_MS if is_dated_by_report else lasted_ms
     return f"at most {upper_bound_text(longest_ms)}"
 
 

@@ -21,7 +21,7 @@ from vizd.diagnosis.incidents.tracking.absence import (
     Absence,
     Milestone,
 )
-from vizd.diagnosis.incidents.tracking.downtime import SUSPECTED_MS, Downtime
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.handovers import Handover, Handovers
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import NEVER_MS
@@ -43,13 +43,14 @@ from vizd.diagnosis.verdicts.status import (
     NodeStatus,
     ShardStatus,
 )
+from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS, USUAL_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT
 
 __all__ = ["Absences", "current_links", "take_back_restarts"]
 
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
-_LEAD_MS = 3_000
+_LEAD_MS = USUAL_SUSPECTING_MS
 """One side of a partition suspects the other one at most this much earlier than it is suspected."""
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
@@ -319,7 +320,7 @@ class Absences:
         if not absence.was_only_partitioned and self._was_node_away(report):
             return False
         missed_ms = min(_missed_ms(absence), self._downtime.backlog.missed_ms.get(absence.node, NEVER_MS))
-        is_mutual = missed_ms == NEVER_MS or -_LEAD_MS <= report.since_ms - missed_ms <= SUSPECTED_MS
+        is_mutual = missed_ms == NEVER_MS or -_LEAD_MS <= report.since_ms - missed_ms <= LONGEST_SUSPECTING_MS
         if absence.has_been(SILENT):
             is_late = time.now_ms - report.since_ms > _LATE_MS
             return is_late and is_mutual and report.since_ms >= absence.since_ms

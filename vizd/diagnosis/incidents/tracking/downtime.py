@@ -19,14 +19,13 @@ from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS, READING_MS, Even
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.diagnosis.verdicts.status import TALKING
+from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED, SILENT
 
-__all__ = ["SUSPECTED_MS", "Backlog", "Downtime"]
+__all__ = ["Backlog", "Downtime"]
 
 _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
-SUSPECTED_MS = 6_000
-"""Swim suspects a node within this time of its failure."""
 _UNNOTICED_MS = 5_000
 """The verdict of a shard shows within this time of its last write that it has stopped."""
 _KEPT_MS = 600_000
@@ -212,7 +211,8 @@ class Downtime:
         unobserved_ms = worked_ms if has_worked_just_before else backlog.from_ms
         if backlog.covers(noticed_ms):
             # Swim dates only the end of a process. Its disk may have failed earlier, which counted writes would show.
-            possible_ms = unobserved_ms if evidence.reports_commits else max(noticed_ms - SUSPECTED_MS, unobserved_ms)
+            failed_ms = max(noticed_ms - LONGEST_SUSPECTING_MS, unobserved_ms)
+            possible_ms = unobserved_ms if evidence.reports_commits else failed_ms
         elif backlog.is_catching_up(noticed_ms) and self._may_have_stopped(shard, record):
             possible_ms = unobserved_ms
         else:

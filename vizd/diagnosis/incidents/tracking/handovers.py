@@ -10,13 +10,12 @@ from typing import NamedTuple
 
 from vizd.diagnosis.incidents.tracking.absence import Absence, Milestone
 from vizd.diagnosis.verdicts.status import LEFT
+from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED
 
-__all__ = ["NOTICED_MS", "Handover", "Handovers"]
+__all__ = ["Handover", "Handovers"]
 
-NOTICED_MS = 6_000
-"""Shards can elect new leaders this long before Swim reports their node."""
-_KEPT_MS = 2 * NOTICED_MS
+_KEPT_MS = 2 * LONGEST_SUSPECTING_MS
 """How long an election waits for an absence that explains it. An absence can be noticed after its start, too."""
 _CLOSED_NOTICED_MS = 1_000
 """Shards can elect new leaders this long before the end of the stream of their node arrives."""
@@ -74,7 +73,7 @@ def _explains(absence: Absence, handover: Handover) -> bool:
     """Return whether an election has replaced the node because it was away."""
     elected_ms = handover.election.at_ms
     first_kind = next(iter(absence.milestone_by_kind), None)
-    delay_ms = _CLOSED_NOTICED_MS if first_kind in (CLOSED, LEFT) else NOTICED_MS
+    delay_ms = _CLOSED_NOTICED_MS if first_kind in (CLOSED, LEFT) else LONGEST_SUSPECTING_MS
     if elected_ms < absence.since_ms - delay_ms:
         return False
     if absence.end is None:

@@ -17,12 +17,12 @@ from vizd.diagnosis.incidents.text.changes import (
     has_changed_by,
     largest_changes,
 )
-from vizd.diagnosis.incidents.tracking.handovers import NOTICED_MS
 from vizd.diagnosis.incidents.tracking.problem import nodes_of
 from vizd.diagnosis.incidents.tracking.record import Measured, Record
 from vizd.diagnosis.incidents.tracking.storage_measures import STORAGE_MEASURES, StorageReader
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.status import ShardStatus, is_new_election
+from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS
 from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["Measurements"]
@@ -102,7 +102,7 @@ class Measurements:
             if not isinstance(status, ShardStatus):
                 continue
             # A shard can replace its leader before the absence of that node is noticed.
-            has_just_replaced = status.last_leader in away_nodes and status.since_ms >= from_ms - NOTICED_MS
+            has_just_replaced = status.last_leader in away_nodes and status.since_ms >= from_ms - LONGEST_SUSPECTING_MS
             leader = status.leader
             if leader is None or has_just_replaced:
                 leader = status.last_leader

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from vizd.diagnosis.incidents.spans import overlap
 from vizd.diagnosis.incidents.tracking.absence import Absence
-from vizd.diagnosis.incidents.tracking.downtime import SUSPECTED_MS, Downtime
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.problem import Problem, shards_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -17,6 +17,7 @@ from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS
 from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import LEFT, ShardStatus
+from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED, SILENT
 
 __all__ = ["earliest_start_ms", "has_ended_too_early", "has_recovered"]
@@ -140,7 +141,7 @@ def _failure_of(absence: Absence) -> _Failure:
         return _Failure(from_ms, from_ms - _PROBED_MS, to_ms)
     first = next(iter(absence.milestone_by_kind), None)
     # The node's own stream dates its failure. Swim reports one late.
-    earliest_ms = since_ms if first in (CLOSED, SILENT, LEFT) else since_ms - SUSPECTED_MS
+    earliest_ms = since_ms if first in (CLOSED, SILENT, LEFT) else since_ms - LONGEST_SUSPECTING_MS
     return _Failure(since_ms, earliest_ms, to_ms)
 
 

@@ -14,12 +14,11 @@ from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.node_evidence import Member
 from vizd.diagnosis.verdicts.nodes.reports import Reports
 from vizd.diagnosis.verdicts.status import SUSPECT, TALKING, UP, Statuses
+from vizd.diagnosis.verdicts.timings import MAX_SUSPECTING_MS
 from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["AbsentNodes"]
 
-_SWIM_NOTICES_MS = 10_000
-"""Swim suspects a node that has failed within this time. In the recordings, it took up to 6 s."""
 _REPORTED_STATES = (SUSPECT, "dead", "left")
 """The states in which there already is evidence against a node."""
 
@@ -127,4 +126,4 @@ class AbsentNodes:
         if not self.is_probed_without_report(node):
             return False
         observed_ms = self._time.now_ms - max(self._probed_since_ms[node], self._time.listening_ms)
-        return observed_ms >= _SWIM_NOTICES_MS
+        return observed_ms >= MAX_SUSPECTING_MS

@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from vizd.diagnosis.verdicts.event import NEVER_MS, Event, LogTime
 from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_MS, Member
-from vizd.diagnosis.verdicts.nodes.sightings import DATING_MS, MISSED_MS, Sightings, may_list_the_dead
+from vizd.diagnosis.verdicts.nodes.sightings import DATING_MS, Sightings, may_list_the_dead
+from vizd.diagnosis.verdicts.timings import MAX_SUSPECTING_MS
 from vizd.eventlog.marks import SILENT, PublisherId, PublisherMark
 
 __all__ = ["RETRYING_MS", "Contest", "Contests"]
@@ -190,7 +191,7 @@ def _with_report(contest: Contest, kind: str, at_ms: int) -> Contest:
     """Return a contest after a report about its number."""
     if at_ms < contest.ended_ms - DATING_MS:
         return contest
-    if at_ms > (contest.taken_ms or NEVER_MS) + MISSED_MS:
+    if at_ms > (contest.taken_ms or NEVER_MS) + MAX_SUSPECTING_MS:
         return replace(contest, is_seen_alive=contest.is_seen_alive or kind == "Alive")
     sightings = contest.sightings.including(kind, at_ms)
     return replace(contest, alive_ms=sightings.alive_ms, missed_ms=sightings.missed_ms)

@@ -13,8 +13,9 @@ from msgspec.structs import replace
 from vizd.diagnosis.verdicts.event import NEVER_MS, Event, LogTime
 from vizd.diagnosis.verdicts.nodes.contests import RETRYING_MS, Contests
 from vizd.diagnosis.verdicts.nodes.node_evidence import MAX_CONFIRMATIONS, Member
-from vizd.diagnosis.verdicts.nodes.sightings import DATING_MS, MISSED_MS, Sightings, may_list_the_dead
+from vizd.diagnosis.verdicts.nodes.sightings import DATING_MS, Sightings, may_list_the_dead
 from vizd.diagnosis.verdicts.status import TALKING
+from vizd.diagnosis.verdicts.timings import MAX_SUSPECTING_MS
 from vizd.eventlog.marks import INTERRUPTED, SILENT, PublisherId
 from vizd.events.simulations import is_simulated
 
@@ -300,6 +301,6 @@ class Deaths:
         member = self._members[node]
         now_ms = self._time.now_ms
         if death.sightings.is_alive:
-            return now_ms - max(death.sightings.alive_ms, member.process_ms) >= MISSED_MS
+            return now_ms - max(death.sightings.alive_ms, member.process_ms) >= MAX_SUSPECTING_MS
         has_started = member.stream == TALKING and not member.may_be_starting(now_ms)
         return has_started and not self.is_held_dead(node) and death.failed_starts < LOOP_STARTS

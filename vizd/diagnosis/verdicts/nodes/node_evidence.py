@@ -12,6 +12,7 @@ import msgspec
 from vizd.diagnosis.verdicts.event import NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.reports import Report
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING
+from vizd.diagnosis.verdicts.timings import CATCHING_UP_MS, MAX_START_MS, USUAL_CONFIRMING_MS
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 
@@ -46,14 +47,9 @@ MAX_CONFIRMATIONS = 8
 """A member remembers at most this many nodes that have confirmed it. By then, gossip has told all others."""
 _RELOAD_MS = 1_000
 """The time for a node to connect again after a proxy has closed its stream."""
-_MAX_START_MS = 60_000
-"""A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
 _QUICK_START_MS = 5_000
 """An ordinary start shows within this time of its connect that it works."""
-CATCHING_UP_MS = 20_000
-"""A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
-recording of watched nodes, its shards took writes again after up to 15 s."""
-_REFUSING_MS = 5_000
+_REFUSING_MS = USUAL_CONFIRMING_MS
 """A watched node whose port has been closed for this time is dead. Swim needs as long to confirm a node, but it can't
 if no other node is left, as in a cluster of one."""
 
@@ -248,7 +244,7 @@ class Member(msgspec.Struct, array_like=True):
 
     def is_starting(self, now_ms: int) -> bool:
         """Return whether it has restarted, and may be too early in its start to answer the other nodes."""
-        return self.awaits_contact and now_ms - self.process_ms < _MAX_START_MS
+        return self.awaits_contact and now_ms - self.process_ms < MAX_START_MS
 
     def returned_ms(self, now_ms: int) -> int:
         """Return since when a node is back that has just shown that. A quick start counts from its connect."""
@@ -257,7 +253,7 @@ class Member(msgspec.Struct, array_like=True):
 
     def may_be_starting(self, now_ms: int) -> bool:
         """Return whether its process is so new that it may not work with the other nodes yet."""
-        return (self.is_new or self.is_restart) and now_ms - self.process_ms < _MAX_START_MS
+        return (self.is_new or self.is_restart) and now_ms - self.process_ms < MAX_START_MS
 
     def has_undecided_confirmation(self, now_ms: int) -> bool:
         """Return whether it was confirmed before it first connected, and has not been seen working with others."""

@@ -10,19 +10,18 @@ from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, SILENCE_NOTICED_MS, Member, is_reload
 from vizd.diagnosis.verdicts.status import TALKING
+from vizd.diagnosis.verdicts.timings import ENGINE_REPORT_MS, HEALING_MS
 from vizd.eventlog.marks import INTERRUPTED, SILENT
 
 __all__ = ["NodeTimeouts"]
 
 _FOLLOWED_MS = 10_000
 """A write that a follower applies shows for this time that its leader works."""
-_HEALING_MS = 6_000
-"""When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
 _BEHIND_MS = 2_000
 """When a node stops waiting because its process has ended, the daemon reads the end of its stream within this time."""
 _OPENING_MS = 2_000
 """An engine reports as soon as it opens. This wait saves a verdict about each shard that clients open at once."""
-_ENGINE_REPORT_MS = 12_000
+_NEXT_REPORT_MS = ENGINE_REPORT_MS + _OPENING_MS
 """If that report may be lost, the next one arrives within this time."""
 
 
@@ -60,7 +59,7 @@ class NodeTimeouts:
     def _apply_deadlines(self, node: int, member: Member) -> None:
         """End what holds for a member only for some time, and declare it dead if its port stays closed."""
         now_ms = self._time.now_ms
-        if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
+        if member.healed_ms is not None and now_ms - member.healed_ms >= HEALING_MS:
             member.healed_ms = None
             self._members.end_reports_of_freeze(node)
             self._members.reconsider_node(node)
@@ -94,7 +93,7 @@ class NodeTimeouts:
         if (member.reports_engines or member.is_watched) and not member.has_listed_shards:
             # A watcher lists all open shards at the start of each stream.
             has_all_events = member.is_watched or (member.is_new and not member.lost_ms)
-            wait_ms = _OPENING_MS if has_all_events else _ENGINE_REPORT_MS
+            wait_ms = _OPENING_MS if has_all_events else _NEXT_REPORT_MS
             if member.observed_ms(self._time, member.process_ms) >= wait_ms + member.lag_ms:
                 member.has_listed_shards = True
                 members.reconsider_node(node)

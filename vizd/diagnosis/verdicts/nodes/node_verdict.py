@@ -29,11 +29,12 @@ from vizd.diagnosis.verdicts.status import (
     NodeStatus,
     Statuses,
 )
+from vizd.diagnosis.verdicts.timings import MAX_CONFIRMING_MS, MAX_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED
 
 __all__ = ["NodeJudge"]
 
-_CONFIRMED_MS = 20_000
+_CONFIRMED_MS = MAX_SUSPECTING_MS + MAX_CONFIRMING_MS
 """Swim confirms a death within this time. A later report has another cause."""
 _STATE_BY_VERDICT = {PARTITIONED: SUSPECT, UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
 """``NodeStatus.state``, for the verdicts that determine it."""

@@ -4,10 +4,8 @@ import msgspec
 
 from vizd.diagnosis.verdicts.nodes.node_evidence import Member
 
-__all__ = ["DATING_MS", "MISSED_MS", "Sightings", "may_list_the_dead"]
+__all__ = ["DATING_MS", "Sightings", "may_list_the_dead"]
 
-MISSED_MS = 10_000
-"""Swim misses a node within this time of its end."""
 DATING_MS = 1_000
 """An event can be dated this much earlier than a mark that has preceded it."""
 

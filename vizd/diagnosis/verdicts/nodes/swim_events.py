@@ -18,13 +18,12 @@ from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.node_evidence import LEAVING_MS, RECONNECT_MS, RESTATING_MS, Member
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
+from vizd.diagnosis.verdicts.timings import MAX_CONFIRMING_MS, USUAL_SUSPECTING_MS
 from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["SwimEvents"]
 
-_CONFIRMING_MS = 10_000
-"""Swim confirms a suspicion within this time. NoriKV needs 5 s."""
-_OLD_SUSPICION_MS = 3_000
+_OLD_SUSPICION_MS = USUAL_SUSPECTING_MS
 """For this time after a restart, a suspicion is taken to come from a probe of the previous process."""
 
 
@@ -78,7 +77,7 @@ class SwimEvents:
         elif event.kind == "Leave":
             member.is_alive = False
             # The node itself knows best: a much earlier Leave may have been wrong.
-            if member.left_ms is None or (reporter == node and at_ms > member.left_ms + _CONFIRMING_MS):
+            if member.left_ms is None or (reporter == node and at_ms > member.left_ms + MAX_CONFIRMING_MS):
                 member.left_ms = at_ms
         elif reporter != node:
             state = CONFIRMED if event.kind == "Confirm" else SUSPECT
@@ -134,7 +133,7 @@ class SwimEvents:
         if self._last_confirmed_ms(event.data["node"]):
             return 0
         # An event that no daemon has acked is not restated, however long it has been in its buffer.
-        is_old = event.restated or now_ms - at_ms > _CONFIRMING_MS
+        is_old = event.restated or now_ms - at_ms > MAX_CONFIRMING_MS
         due_ms = member.stream_ms + RECONNECT_MS
         if member.stream == INTERRUPTED:
             due_ms = max(due_ms, self._time.listening_ms + RECONNECT_MS)
@@ -174,7 +173,7 @@ class SwimEvents:
         """Return whether a confirmation follows a suspicion that has ended, or is about an earlier process."""
         reporter = event.node
         # A node may go on to confirm a suspicion that a return, a start, a write or an election has overruled.
-        is_just_overruled = member.overruled_ms > 0 and at_ms - member.overruled_ms < _CONFIRMING_MS
+        is_just_overruled = member.overruled_ms > 0 and at_ms - member.overruled_ms < MAX_CONFIRMING_MS
         may_be_overruled = is_just_overruled or self._members.is_watched(reporter) or reporter in member.missed_by
         if member.stream == TALKING and may_be_overruled:
             return reporter not in self._members.reports.about(event.data["node"])
@@ -190,7 +189,7 @@ class SwimEvents:
         has_connected_since = event.node != event.data["node"] and at_ms < member.process_ms
         # Only a live confirmation outranks it. An old one may be from a node that has missed the Leave.
         confirmed_ms = self._last_confirmed_ms(event.data["node"])
-        has_failed_since = confirmed_ms >= max(at_ms + LEAVING_MS, member.stream_ms - _CONFIRMING_MS)
+        has_failed_since = confirmed_ms >= max(at_ms + LEAVING_MS, member.stream_ms - MAX_CONFIRMING_MS)
         has_outlived = member.has_outlived(at_ms, self._time.now_ms)
         is_disproved = is_back or has_connected_since or has_failed_since or has_outlived
         return (is_disproved and not self._are_current) or self._predates_process(event, member, at_ms)

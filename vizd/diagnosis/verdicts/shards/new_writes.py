@@ -13,6 +13,7 @@ from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
 from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus
+from vizd.diagnosis.verdicts.timings import MAX_SUSPECTING_MS, USUAL_CONFIRMING_MS
 from vizd.eventlog.window import Position
 
 __all__ = ["REFUTED_BY_WRITES", "NewWritesJudge", "may_be_refuted"]
@@ -25,9 +26,8 @@ _OTHER_SHARDS_CHECK_MS = 10_000
 """The writes of other shards cause no new verdict about a shard, so it looks for them at this interval."""
 _ELECTING_MS = 6_000
 """A shard that has lost its leader, and is smaller than it seems, writes again within this time."""
-_SUSPECTED_MS = 10_000
-_CONFIRMED_MS = 15_000
-"""Swim suspects and confirms a node within these times. After a later report, the node had only lost its stream."""
+_CONFIRMED_MS = MAX_SUSPECTING_MS + USUAL_CONFIRMING_MS
+"""Swim confirms a node within this time of its failure. After a later report, the node had only lost its stream."""
 
 
 def may_be_refuted(status: ShardStatus) -> bool:
@@ -175,7 +175,7 @@ class NewWritesJudge:
             return member.process_ms
         changes_ms = [member.away_ms]
         for report in self._members.reports.about(node).values():
-            usual_ms = _CONFIRMED_MS if report.state == CONFIRMED else _SUSPECTED_MS
+            usual_ms = _CONFIRMED_MS if report.state == CONFIRMED else MAX_SUSPECTING_MS
             # A probable loss counts from its last report, so that no backlog delays its verdict.
             if is_loss_probable or report.since_ms - member.away_ms > usual_ms:
                 changes_ms.append(report.since_ms)

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable
 import msgspec
 
 from vizd.diagnosis.verdicts.shards.commit_indexes import CommitIndexes
+from vizd.diagnosis.verdicts.timings import ENGINE_REPORT_MS
 
 __all__ = ["DEFAULT_SIZE", "Group", "ReplicaEvidence"]
 
@@ -16,7 +17,7 @@ DEFAULT_SIZE = 3
 """The standard size of a Raft group. A group that seems smaller may have replicas that have not reported yet."""
 _MAX_REPLICAS = 16
 """Further replicas of a shard are ignored. Raft groups have up to seven."""
-_FORMING_S = 10
+_FORMING_S = ENGINE_REPORT_MS // 1_000
 """The replicas that appear within this time of the first one form the group, because each open engine reports at least
 this often."""
 _FORMED_S = 3 * _FORMING_S

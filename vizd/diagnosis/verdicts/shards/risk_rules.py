@@ -17,14 +17,13 @@ from vizd.diagnosis.verdicts.shards.shard_writes import WRITING_CHECK_MS, writin
 from vizd.diagnosis.verdicts.status import UNOPENED_REASONS, WRITES_REASONS, WritesReason
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disks import Disks
+from vizd.diagnosis.verdicts.timings import ENGINE_REPORT_MS
 from vizd.eventlog.marks import SILENT
 
 __all__ = ["RISK_RULES", "RiskCase", "Ruling"]
 
 _LATE_MS = 5_000
 """Events that arrive this late are older than an election takes."""
-_ENGINE_REPORT_MS = 10_000
-"""Each open engine reports at least this often. A shard that a new process has not reported by then is not in use."""
 
 
 class RiskCase(NamedTuple):
@@ -222,7 +221,7 @@ def _starts_stop_busy_shard(case: RiskCase) -> Ruling:
 
 def _unopened_after_outage(case: RiskCase) -> Ruling:
     """The new processes may not have reported the shard yet. One that stays closed for longer only lacks clients."""
-    return _at_risk_after_return(case, _ENGINE_REPORT_MS) if case.has_outage else _PASS
+    return _at_risk_after_return(case, ENGINE_REPORT_MS) if case.has_outage else _PASS
 
 
 # What several rules ask.

@@ -18,14 +18,11 @@ from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED, ShardStatus, Statu
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disks import Disks
 from vizd.diagnosis.verdicts.storage.write_failures import NOT_LEADER, UNANSWERED
+from vizd.diagnosis.verdicts.timings import FIRST_ELECTION_MS, RESTART_ELECTION_MS, USUAL_SUSPECTING_MS
 from vizd.eventlog.window import Position
 
 __all__ = ["OPENING_S", "WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
 
-_FIRST_ELECTION_MS = 15_000
-"""The time for the first election of a shard. Its nodes may start in turn, or may be about to report an old one."""
-_RESTART_ELECTION_MS = 7_000
-"""The time for an election after the leader has restarted. The others first have to miss its heartbeats."""
 _MAX_ELECTION_LAG_MS = 60_000
 """The time for an election is longer by the lag of the replicas' messages, up to this limit. A clock that was set back
 looks like a lag, and could otherwise put off the verdict for hours."""
@@ -37,8 +34,6 @@ _VOTING_MS = 5_000
 """For this time after a vote, fsyncs may store votes and not writes."""
 OPENING_S = 5
 """For this time after an engine has opened, its fsyncs may come from its startup and not from writes."""
-_SWIM_DELAY_MS = 3_000
-"""Swim reports a node about this long after it was cut off."""
 _VOTE_DELAY_MS = 2_000
 """A node can still have voted in an election that is reported up to this long after the node went away."""
 
@@ -318,7 +313,7 @@ class WritesJudge:
             return None
         # The status starts again with each stream of the node, but the reports stay.
         reported_ms = [report.since_ms for report in self._members.reports.about(node).values()]
-        return min([status.since_ms, *reported_ms]) - _SWIM_DELAY_MS
+        return min([status.since_ms, *reported_ms]) - USUAL_SUSPECTING_MS
 
     def _catching_up_since_ms(self, shard: Shard, node: int) -> int | None:
         """Return when a restarted follower opened a shard, if it is storing entries now; else ``None``."""
@@ -434,10 +429,10 @@ class WritesJudge:
         """Return until when the report of an election may still arrive."""
         wait_ms = self._election_ms
         if shard.leadership.election is None:
-            wait_ms = max(wait_ms, _FIRST_ELECTION_MS)
+            wait_ms = max(wait_ms, FIRST_ELECTION_MS)
         elif state == "unknown":
             # The last leader has not been seen to fail, as after a restart.
-            wait_ms = max(wait_ms, _RESTART_ELECTION_MS)
+            wait_ms = max(wait_ms, RESTART_ELECTION_MS)
         return self._report_due_ms(quorum, from_ms=leaderless.end_ms or 0, wait_ms=wait_ms)
 
     def _report_due_ms(self, quorum: Quorum, from_ms: int, wait_ms: int) -> int:

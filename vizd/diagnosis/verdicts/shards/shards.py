@@ -24,6 +24,7 @@ from vizd.diagnosis.verdicts.storage.disk_pauses import PauseJudge
 from vizd.diagnosis.verdicts.storage.disks import Disks, NodeFsyncs
 from vizd.diagnosis.verdicts.storage.replica_fsyncs import ReplicaFsyncs
 from vizd.diagnosis.verdicts.storage.span import Engine
+from vizd.diagnosis.verdicts.timings import ENGINE_REPORT_MS
 from vizd.eventlog.window import Position
 from vizd.state.timeline.fold import Timeline
 
@@ -31,7 +32,7 @@ __all__ = ["Shards"]
 
 _SWEEP_S = 60
 """The interval of the search for ``Departures``. It visits all shards, and finds only what is minutes old."""
-_REFRESH_S = 10
+_REFRESH_S = ENGINE_REPORT_MS // 1_000
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
 _NEW_GROUP_CHECK_MS = 5_000
 """A new group that may count a moved replica is examined at this interval."""

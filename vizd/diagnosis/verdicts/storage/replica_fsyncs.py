@@ -10,13 +10,13 @@ from collections.abc import Sequence
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import CATCHING_UP_MS
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.shards.shard_writes import writing_replicas
 from vizd.diagnosis.verdicts.shards.stalls import note_stored, note_working
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.storage.disks import Disks
+from vizd.diagnosis.verdicts.timings import CATCHING_UP_MS
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
 from vizd.util.rounding import divide_up
