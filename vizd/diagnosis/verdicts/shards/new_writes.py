@@ -7,7 +7,7 @@ a fault that were committed before it. Such a *backlog* looks like new writes, a
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from vizd.diagnosis.verdicts.event import COUNTED_MS, LogTime
+from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
 from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
@@ -80,6 +80,10 @@ class NewWritesJudge:
         shard.judge_again(self._time.now_ms + _OTHER_SHARDS_CHECK_MS)
         return False
 
+    def resumed_until_ms(self, shard: Shard, quorum: Quorum) -> int:
+        """Return until when the writes of a shard that was stopped show that it works. This changes nothing."""
+        return self._shown_until_ms(self._writers(shard), shard, quorum, was_stopped=True, may_be_smaller=False)
+
     def _may_have_majority(self, quorum: Quorum) -> bool:
         """Return whether a shard lacks its majority only by a count that is probably too low."""
         return not quorum.is_possible and quorum.possible > 0 and self._quorums.may_be_larger(quorum)
@@ -92,12 +96,21 @@ class NewWritesJudge:
     def _show_writes(
         self, writers: list[_Writer], shard: Shard, quorum: Quorum, *, was_stopped: bool, may_be_smaller: bool = False
     ) -> bool:
-        """As ``are_applied``, by the writes of some replicas.
+        """As ``are_applied``, by the writes of some replicas."""
+        ends_ms = self._shown_until_ms(writers, shard, quorum, was_stopped=was_stopped, may_be_smaller=may_be_smaller)
+        if self._time.now_ms < ends_ms < NEVER_MS:
+            shard.judge_again(ends_ms)
+        return self._time.now_ms < ends_ms
+
+    def _shown_until_ms(
+        self, writers: list[_Writer], shard: Shard, quorum: Quorum, *, was_stopped: bool, may_be_smaller: bool
+    ) -> int:
+        """Return until when the writes of some replicas show that a shard works; ``NEVER_MS``: until its next fault.
 
         :param may_be_smaller: the size of the quorum may be too high.
         """
         if not writers:
-            return False
+            return 0
         is_loss_probable = not may_be_smaller and self._is_loss_probable(shard, quorum)
         may_have_majority = may_be_smaller or self._may_have_majority(quorum)
         fault_ms = self._last_fault_ms(shard, quorum, is_loss_probable=is_loss_probable)
@@ -111,15 +124,12 @@ class NewWritesJudge:
             from_ms = max(fault_ms, replica.steady_since_ms) if was_stopped else fault_ms
             if replica.applied_ms > from_ms + delay_ms:
                 if replica.applied_ms >= fault_ms + _MAX_BACKLOG_MS and not is_loss_probable:
-                    return True
+                    return NEVER_MS
                 ends_ms = max(ends_ms, replica.applied_ms + pause_ms)
             elif may_have_majority and not was_stopped and replica.applied_ms >= fault_ms - pause_ms:
                 # Its next report decides.
                 ends_ms = max(ends_ms, fault_ms + undecided_ms)
-        if self._time.now_ms >= ends_ms:
-            return False
-        shard.judge_again(ends_ms)
-        return True
+        return ends_ms
 
     def _writers(self, shard: Shard) -> list[_Writer]:
         """Return the talking replicas that have applied writes, and whose writes can be new."""

@@ -168,9 +168,10 @@ def _no_outage_before(case: RiskCase) -> Ruling:
 
 def _writes_after_outage(case: RiskCase) -> Ruling:
     """New writes end the outage. Those of a known leader have changed ``writes`` already."""
-    if case.leader is None and case.new_writes.are_applied(case.shard, case.quorum, was_stopped=True):
-        return _NO_RISK
-    return _PASS
+    if case.leader is not None:
+        return _PASS
+    until_ms = case.new_writes.resumed_until_ms(case.shard, case.quorum)
+    return Ruling(False, until_ms) if case.time.now_ms < until_ms else _PASS
 
 
 def _no_majority_after_outage(case: RiskCase) -> Ruling:
