@@ -130,6 +130,7 @@ class OpenShardsTests(NodesCase):
             self.assertIn("'db-9' is not a member", self.trouble(*self.open_shards("db-9", port_of="db-1")))
             for url, problem in (
                 ("db-1:8080", "--http: it is not the URL of a node's HTTP port, such as http://db-1:8080"),
+                ("http://db-1:80800", "--http: it is not the URL"),
                 (self.url, "/health does not answer as NoriKV does: Object missing required field `node_id`"),
                 (f"http://127.0.0.1:{reserved_port()}", "does not answer: "),
             ):

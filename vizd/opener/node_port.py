@@ -41,7 +41,8 @@ class NodePort:
             parsed = httpx.URL(url)
         except httpx.InvalidURL:
             parsed = httpx.URL()
-        if parsed.scheme not in ("http", "https") or not parsed.host or parsed.query:
+        has_valid_port = parsed.port is None or 0 < parsed.port < 2**16
+        if parsed.scheme not in ("http", "https") or not parsed.host or not has_valid_port or parsed.query:
             raise ValueError("it is not the URL of a node's HTTP port, such as http://db-1:8080")
         self.url = str(parsed.copy_with(userinfo=b"")).removesuffix("/")
         """Without a password, for messages."""
@@ -80,7 +81,7 @@ class NodePort:
                         break
         try:
             return msgspec.json.decode(body, type=NodeHealth)
-        except msgspec.DecodeError as error:
+        except (msgspec.DecodeError, RecursionError) as error:
             problem = error if response.is_success else f"the status is {response.status_code}"
             raise ValueError(f"{self.url}/health does not answer as NoriKV does: {problem}") from None
 

@@ -47,7 +47,7 @@ def open_shards(options: CommonOptions, node: str, node_url: str, wait: str) -> 
 
 
 async def _open_shards(options: CommonOptions, node: str, node_url: str, until_s: float) -> OpenShards:
-    """Return the answer of the daemon in which the node has all shards open that were in use.
+    """Return the answer of the daemon in which the node has all shards open that are in use.
 
     :raises ValueError: it has not opened them, or the URL is not that of this node.
     :raises DaemonError: the daemon can't be asked, or does not know the node.
@@ -61,21 +61,27 @@ async def _open_shards(options: CommonOptions, node: str, node_url: str, until_s
     except ValueError as error:
         raise ValueError(f"--http: {error}") from None
     async with aclosing(port):
-        before = await _ask(options, node, until_s)
+        answer = await _ask(options, node, until_s)
         health = await port.wait_for_health(until_s)
         # Each read would cost another node 256 MiB of disk, and that node may even belong to another cluster.
-        if health.node_id != before["name"]:
-            raise ValueError(f"{port.url} is the port of {health.node_id!r}, and not of {before['name'] or node!r}")
-        in_use = set(before["in_use"])
-        failure = await port.read_keys(keys_of(in_use, health.total_shards).values())
+        if health.node_id != answer["name"]:
+            raise ValueError(f"{port.url} is the port of {health.node_id!r}, and not of {answer['name'] or node!r}")
 
-    reported_by_s = time.monotonic() + REPORT_TIMEOUT_S
-    while True:
-        answer = await _ask(options, node, until_s=max(until_s, reported_by_s))
-        if answer["open"] is not None and in_use <= set(answer["open"]):
-            return answer
-        if time.monotonic() >= reported_by_s:
-            raise ValueError(_problem(answer, in_use, failure))
+        read: set[int] = set()
+        failure = ""
+        reported_by_s = time.monotonic() + REPORT_TIMEOUT_S
+        while True:
+            # Further shards can come into use meanwhile, also during the wait for the port.
+            unread = set(answer["in_use"]) - read
+            if unread and not failure:
+                failure = await port.read_keys(keys_of(unread, health.total_shards).values())
+                read |= unread
+                reported_by_s = time.monotonic() + REPORT_TIMEOUT_S
+            answer = await _ask(options, node, until_s=max(until_s, reported_by_s))
+            if answer["open"] is not None and set(answer["in_use"]) <= set(answer["open"]):
+                return answer
+            if time.monotonic() >= reported_by_s:
+                raise ValueError(_problem(answer, failure))
 
 
 async def _ask(options: CommonOptions, node: str, until_s: float) -> OpenShards:
@@ -100,12 +106,12 @@ async def _ask(options: CommonOptions, node: str, until_s: float) -> OpenShards:
         await asyncio.sleep(asked_s + _INTERVAL_S - time.monotonic())
 
 
-def _problem(answer: OpenShards, in_use: set[int], read_failure: str) -> str:
+def _problem(answer: OpenShards, read_failure: str) -> str:
     label = answer["label"]
     if answer["open"] is None:
         problem = f"the daemon gets no data from {label}, and so can't see its shards"
         advice = "check that it runs, and that it publishes or is in --watch"
     else:
-        problem = f"{label} has not opened {shards_text(in_use - set(answer['open']))}"
+        problem = f"{label} has not opened {shards_text(set(answer['in_use']) - set(answer['open']))}"
         advice = "read its log, and check its free disk space: each shard needs 256 MiB"
     return f"{problem}; {read_failure or advice}"
