@@ -50,6 +50,16 @@ class WatchedTests(AskingTests):
         self.cluster.wait(30)
         self.assertEqual(self.ask(2)["unchecked"], 3)
 
+    def test_a_node_that_has_begun_to_publish_has_to_store_what_the_watched_ones_have(self) -> None:
+        cluster = self.cluster
+        cluster.publishing.add(3)
+        self.restart(3)
+        ScriptedCluster.open_shards(cluster, 3)
+        cluster.wait(30)
+        self.assertIn("Node 3 has stored no write", self.ask(2)["reason"])
+        cluster.apply(1, 3)
+        self.assertEqual(self.ask(2)["answer"], "yes")
+
     def test_the_indexes_survive_a_restart_of_the_daemon(self) -> None:
         self.cluster.commit(10, 1, 2)
         self.cluster.restart_daemon(has_log=True)
@@ -147,6 +157,23 @@ class PublishingTests(AskingTests):
         cluster.apply(1, 3)
         cluster.wait(30)
         self.assertEqual(self.ask(1)["answer"], "yes")
+
+    def test_it_asks_for_those_that_the_leader_has_made_since(self) -> None:
+        cluster = self.cluster
+        cluster.restart_daemon(has_log=False)
+        for node in cluster.nodes:
+            cluster.resume(node)
+        cluster.open_shards(1, 2, 3)
+        cluster.send(*(cluster.election(1, shard, 1, age_ms=5_000) for shard in cluster.shards))
+        cluster.apply(30, 1, 2)
+        self.assertIn("Node 3 has stored no write", self.ask(2)["reason"])
+
+    def test_writes_count_that_arrive_with_the_first_report_of_a_replica(self) -> None:
+        cluster = self.cluster
+        self.restart(3)
+        cluster.send(*(cluster.applied(3, shard, age_ms=2_000) for shard in cluster.shards))
+        cluster.wait(30)
+        self.assertEqual(self.ask(2)["answer"], "yes")
 
     def test_a_yes_does_not_warn_of_the_silence_of_a_node_that_is_back_from_its_restart(self) -> None:
         self.cluster.request(BeginSilence(id="3", by="Ana", duration_ms=300_000, nodes=(3,)))

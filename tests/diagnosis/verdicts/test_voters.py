@@ -81,6 +81,12 @@ class VoterTests(ScriptedTests):
         self.start(6)
         self.assertEqual(self.ask(3)["answer"], "yes")
 
+    def test_they_still_do_when_the_leader_has_frozen(self) -> None:
+        self.start(8)
+        self.cluster.fall_silent(1)
+        self.cluster.wait(15)
+        self.assertNotIn("voters", self.ask(1)["reason"])
+
     def test_a_member_that_was_replaced_does_not_refute_it(self) -> None:
         self.start(6)
         self.cluster.kill(6)
@@ -107,9 +113,20 @@ class VoterTests(ScriptedTests):
         self.cluster.reconnect(1, 2, 4)
         self.cluster.wait(15)
         self.assertEqual(self.troubled(), [])
+        self.cluster.start(3)
+        self.cluster.wait(15)
+        self.assertEqual([number for number in self.troubled() if number], [])
         self.cluster.kill(2)
         self.cluster.wait(10)
         self.assertEqual(self.troubled(), [0, 1, 2, 3])
+
+    def test_writes_from_before_a_partition_do_not(self) -> None:
+        self.start(5, voters=5)
+        self.apply(20, 1, 2, 3)
+        self.cluster.wait(60)
+        self.cluster.partition([3], [1, 2, 4, 5])
+        self.cluster.wait(15)
+        self.assertEqual(self.troubled(), [1, 2, 3])
 
     def test_a_backlog_does_not(self) -> None:
         self.start(5, voters=5)
@@ -130,6 +147,15 @@ class WatchedVoterTests(ScriptedTests):
         cluster.kill(3)
         cluster.wait(15)
         self.assertEqual(cluster.reasons(), {"no-majority": 3})
+
+    def test_one_late_commit_index_does_not_end_an_outage(self) -> None:
+        cluster = WatchedCluster(5, opened_by=(1, 2, 3))
+        cluster.commit(20, 1, 2, 3)
+        cluster.kill(3)
+        cluster.wait(35)
+        cluster.commit(1, 1)
+        cluster.wait(30)
+        self.assertEqual(len(cluster.statuses.shards_at_risk), 3)
 
     def test_a_shard_whose_commit_index_rises_is_not_stopped_by_a_replaced_member(self) -> None:
         cluster = WatchedCluster(4, opened_by=(1, 2, 3))

@@ -13,9 +13,13 @@ LISTED_SHARDS = 10
 
 
 class WatchedCluster(ScriptedCluster):
-    """Node 1 leads all shards. At first, the nodes in ``opened_by`` have them open, at the commit index 50,000."""
+    """Node 1 leads all shards. At first, the nodes in ``opened_by`` have them open, at the commit index 50,000.
+
+    :ivar publishing: the nodes whose next marks are their own.
+    """
 
     def __init__(self, nodes: int = 3, shards: int = 3, *, opened_by: Iterable[int] | None = None) -> None:
+        self.publishing: set[int] = set()
         super().__init__(nodes, shards, leaders=[], has_storage=False)
         self.index = 50_000
         self.locate(*self.nodes)
@@ -26,6 +30,8 @@ class WatchedCluster(ScriptedCluster):
 
     def mark(self, node: int, **fields: Any) -> PublisherMark:
         mark = super().mark(node, **fields)
+        if node in self.publishing:
+            return mark
         return replace(mark, publisher=PublisherId(node, mark.publisher.name, STAND_IN + mark.publisher.incarnation))
 
     def locate(self, *nodes: int) -> None:

@@ -71,14 +71,19 @@ class NewWritesJudge:
         shard.judge_again(self._time.now_ms + _OTHER_SHARDS_CHECK_MS)
         return False
 
-    def refute_size(self, shard: Shard, quorum: Quorum, *, was_stopped: bool) -> bool:
-        """As ``are_applied``, for a shard that has too few nodes only by a size that may be too high."""
+    def size_refuted_until_ms(self, shard: Shard, quorum: Quorum, *, was_stopped: bool) -> int:
+        """Return until when writes show that a shard needs fewer nodes than its size says; ``NEVER_MS``: lastingly."""
+        # Writes from before a stall show nothing, and its start is not known here.
+        if quorum.stalled:
+            return 0
         # An idle shard has the same size as the others.
         writers = self._writers(shard) + self._last_writer_like(shard)
-        if self._show_writes(writers, shard, quorum, was_stopped=was_stopped, may_be_smaller=True):
-            return True
-        shard.judge_again(self._time.now_ms + _OTHER_SHARDS_CHECK_MS)
-        return False
+        ends_ms = self._shown_until_ms(writers, shard, quorum, was_stopped=was_stopped, may_be_smaller=True)
+        if ends_ms <= self._time.now_ms:
+            shard.judge_again(self._time.now_ms + _OTHER_SHARDS_CHECK_MS)
+        elif ends_ms < NEVER_MS:
+            shard.judge_again(ends_ms)
+        return ends_ms
 
     def resumed_until_ms(self, shard: Shard, quorum: Quorum) -> int:
         """Return until when the writes of a shard that was stopped show that it works. This changes nothing."""
@@ -93,11 +98,9 @@ class NewWritesJudge:
         may_have_unseen = self._quorums.may_be_larger(quorum) or bool(self._members.unpublished)
         return not quorum.is_possible and (shard.group.forgotten > 0 or not may_have_unseen)
 
-    def _show_writes(
-        self, writers: list[_Writer], shard: Shard, quorum: Quorum, *, was_stopped: bool, may_be_smaller: bool = False
-    ) -> bool:
+    def _show_writes(self, writers: list[_Writer], shard: Shard, quorum: Quorum, *, was_stopped: bool) -> bool:
         """As ``are_applied``, by the writes of some replicas."""
-        ends_ms = self._shown_until_ms(writers, shard, quorum, was_stopped=was_stopped, may_be_smaller=may_be_smaller)
+        ends_ms = self._shown_until_ms(writers, shard, quorum, was_stopped=was_stopped, may_be_smaller=False)
         if self._time.now_ms < ends_ms < NEVER_MS:
             shard.judge_again(ends_ms)
         return self._time.now_ms < ends_ms
@@ -114,6 +117,8 @@ class NewWritesJudge:
         is_loss_probable = not may_be_smaller and self._is_loss_probable(shard, quorum)
         may_have_majority = may_be_smaller or self._may_have_majority(quorum)
         fault_ms = self._last_fault_ms(shard, quorum, is_loss_probable=is_loss_probable)
+        if may_be_smaller:
+            fault_ms = max(fault_ms, self._last_cut_ms(quorum))
         delay_ms = COUNTED_MS if may_be_smaller or self._quorums.may_be_larger(quorum) else APPLYING_MS
         pause_ms = shard.progress.steady_pause_ms
         # By default, the finding about a lost majority waits for two reports too. A risk is reported much later.
@@ -144,7 +149,9 @@ class NewWritesJudge:
         timely = [node for node in nodes if members[node].lag_ms <= APPLYING_MS]
         # A watcher sees no applied writes. But the commit index of a leader rises only with a majority.
         if timely == [leader] and members.is_watched(timely[0]) and shard.reports_commits:
-            return [_Writer(shard.progress.written_ms, steady_since_ms=0)]
+            # A single report can be a late one from before a fault, so the last but one counts.
+            earlier = replicas[timely[0]].commit_indexes[-2:-1]
+            return [_Writer(min(at_ms, shard.progress.written_ms), steady_since_ms=0) for at_ms, _ in earlier]
         writing = (replicas[node] for node in timely if replicas[node].applied_ms)
         return [_Writer(replica.applied_ms, replica.steady_since_ms) for replica in writing]
 
@@ -162,6 +169,12 @@ class NewWritesJudge:
     def _open_on(self, shard: Shard) -> frozenset[int]:
         replicas = shard.group.replicas
         return frozenset(node for node in replicas if self._members.has_open(node, replicas[node].seen_s))
+
+    def _last_cut_ms(self, quorum: Quorum) -> int:
+        """Return when Swim last reported a voter that still talks to the daemon, as in a partition; else 0."""
+        talking = filter(self._members.is_talking, quorum.voters)
+        reports = (report for node in talking for report in self._members.reports.about(node).values())
+        return max((report.since_ms for report in reports), default=0)
 
     def _last_fault_ms(self, shard: Shard, quorum: Quorum, *, is_loss_probable: bool) -> int:
         """Return the last time at which a shard may have lost its majority or its leader."""

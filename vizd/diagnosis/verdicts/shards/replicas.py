@@ -75,6 +75,7 @@ class Group(msgspec.Struct, array_like=True):
     :ivar forgotten: the number of replicas whose nodes are no members any more, and which have not been replaced.
     :ivar forgotten_ms: when the last of the forgotten replicas went away.
     :ivar is_voting_refuted: since its last fault, it has taken writes with too few nodes for the size of ``Voting``.
+    :ivar sufficient_count: with how many nodes it has done that for longer than a backlog lasts; else 0.
     """
 
     first_s: int = 0
@@ -83,6 +84,7 @@ class Group(msgspec.Struct, array_like=True):
     forgotten: int = 0
     forgotten_ms: int = 0
     is_voting_refuted: bool = False
+    sufficient_count: int = 0
 
     @property
     def is_full(self) -> bool:

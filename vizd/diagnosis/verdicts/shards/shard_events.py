@@ -16,6 +16,7 @@ from vizd.diagnosis.verdicts.shards.commit_indexes import with_index
 from vizd.diagnosis.verdicts.shards.leaders import Election, read_claim, read_election
 from vizd.diagnosis.verdicts.shards.moves import Step, after_step
 from vizd.diagnosis.verdicts.shards.new_writes import may_be_refuted
+from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
@@ -122,6 +123,17 @@ class ShardEvents:
         if is_fsync and replica.fsync_s != second:
             self._fsyncs.process_fsync(number, shard, node)
 
+    def _open_replica(self, number: int, shard: Shard, node: int) -> ReplicaEvidence | None:
+        """Return the replica that an event is from; ``None`` if the group has no place for it.
+
+        ``process_facets`` notices a replica that has opened only at the end of the window. That would lose the event.
+        """
+        replica = shard.group.replicas.get(node)
+        is_known = replica is not None and self._members.has_open(node, replica.seen_s)
+        if not is_known and node not in self._members.former:
+            self._process_storage(number, shard, node, is_fsync=False)
+        return shard.group.replicas.get(node)
+
     def process_operations(self, event: Event) -> None:
         """Process the counters of an engine. It applies a write only after its shard has committed that."""
         number = event.shard
@@ -129,9 +141,9 @@ class ShardEvents:
             return
         shard = self._store.evidence.get(number)
         node = event.subject_node
-        if shard is None or node not in shard.group.replicas:
+        replica = None if shard is None else self._open_replica(number, shard, node)
+        if shard is None or replica is None:
             return
-        replica = shard.group.replicas[node]
         replica.counts_writes = True
         at_ms = event_time_ms(event, self._members, self._time.now_ms)
         if at_ms - replica.applied_ms > shard.progress.steady_pause_ms:
@@ -278,9 +290,7 @@ class ShardEvents:
             self._process_claim(number, shard, event)
 
     def _note_commit_index(self, number: int, shard: Shard, event: Event) -> None:
-        # ``process_facets`` would add the replica only at the end of the window, and the index is not reported again.
-        self._process_storage(number, shard, event.node, is_fsync=False)
-        replica = shard.group.replicas.get(event.node)
+        replica = self._open_replica(number, shard, event.node)
         if replica is not None:
             replica.commit_indexes = with_index(replica.commit_indexes, event.data["commit_index"], self._time.now_ms)
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.event import NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.shards.new_writes import REFUTED_BY_WRITES, NewWritesJudge
 from vizd.diagnosis.verdicts.shards.quorum import Quorum, Quorums
@@ -126,9 +126,18 @@ class ShardJudge:
         quorum = self._quorums.of(shard)
         has_too_few = not quorum.is_possible or quorum.probable < quorum.needed
         if not (has_too_few and self._quorums.rests_on_voting(group)):
+            # A node that has just returned counts as working until it has listed its shards.
+            if group.sufficient_count and all(self._members[node].has_listed_shards for node in quorum.voters):
+                group.sufficient_count = 0
             return quorum
-        was_stopped = before is not None and (before.writes == "no" or before.at_risk)
-        group.is_voting_refuted = self._new_writes.refute_size(shard, quorum, was_stopped=was_stopped)
+        # A change that costs no node, such as the return of one, is no fault.
+        if 0 < group.sufficient_count <= quorum.probable:
+            until_ms = NEVER_MS
+        else:
+            was_stopped = before is not None and (before.writes == "no" or before.at_risk)
+            until_ms = self._new_writes.size_refuted_until_ms(shard, quorum, was_stopped=was_stopped)
+        group.is_voting_refuted = self._time.now_ms < until_ms
+        group.sufficient_count = quorum.probable if until_ms == NEVER_MS else 0
         return self._quorums.of(shard)
 
     def _drop_removed_replicas(self, shard: Shard) -> None:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.shards.moves import GIVEN_UP_MS
 
-__all__ = ["CLOSED_SHARD", "DOUBTS", "FAULTS", "OF_MOVED_REPLICA", "OPEN_SHARDS", "UNSETTLED", "Obstacle"]
+__all__ = ["CLOSED_SHARD", "DOUBTS", "FAULTS", "OPEN_SHARDS", "UNSETTLED", "Obstacle"]
 
 
 class _Texts(NamedTuple):
@@ -112,8 +112,6 @@ FAULTS = frozenset(_ORDER[_ORDER.index(Obstacle.ENDED) : _ORDER.index(Obstacle.U
 """A replica with one of these can be the reason that its shard has not settled."""
 CLOSED_SHARD = frozenset({Obstacle.UNOPENED, Obstacle.NEVER_OPENED})
 """A voter with one of these runs, and has the shard closed."""
-OF_MOVED_REPLICA = frozenset({Obstacle.BEHIND, Obstacle.NOTHING_STORED})
-"""The old and the new replica of a move have these for a time."""
 UNSETTLED = frozenset({Obstacle.AT_RISK, Obstacle.ELECTING})
 """These say that a shard has trouble, and not which node causes it."""
 DOUBTS = frozenset(_ORDER[_ORDER.index(Obstacle.JUST_STARTED) :])

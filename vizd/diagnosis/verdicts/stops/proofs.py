@@ -110,7 +110,7 @@ class Proofs:
             return Proof.GIVEN
         replicas = shard.group.replicas
         have_others_stored = any(self._has_stored(shard, other) for other in replicas if other != node)
-        if have_others_stored and self._would_have_reported(node, replicas[node]):
+        if have_others_stored and self._would_have_reported(shard, node):
             return Obstacle.NOTHING_STORED
         return Proof.IMPOSSIBLE
 
@@ -120,18 +120,25 @@ class Proofs:
         member = self._members.get(node)
         if member is None or not self._members.has_open(node, replica.seen_s):
             return False
+        if member.is_watched:
+            index = index_at(replica.commit_indexes, self._cluster.time.now_ms, process_ms=member.process_ms)
+            election = shard.leadership.election
+            # Each election commits one empty entry.
+            return (index or 0) > ((election.term or 0) if election else 0)
         if replica.applied_ms:
             return replica.counts_writes or replica.applied_ms >= member.process_ms
         # The start of an engine has fsyncs too, and so has an election in a shard that has never written.
         return shard.progress.written_ms > 0 and replica.fsync_s >= replica.first_s + OPENING_S
 
-    def _would_have_reported(self, node: int, replica: ReplicaEvidence) -> bool:
-        """Return whether the daemon would know of each write that a replica has stored since it was opened."""
+    def _would_have_reported(self, shard: Shard, node: int) -> bool:
+        """Return whether the daemon would have seen a write of a replica that has caught up."""
+        replica = shard.group.replicas[node]
         member = self._members[node]
         reports_writes = member.reports_engines or stored_ms(replica) > 0 or node in self._cluster.shards.disks.evidence
         is_known_from_start = member.is_restart or (member.is_new and not member.lost_ms)
         was_opened_later = replica.first_s * 1_000 > member.process_ms + LISTING_MS
-        return reports_writes and (is_known_from_start or was_opened_later)
+        has_leader_written_since = shard.progress.written_ms > member.process_ms + FOLLOWING_MS
+        return reports_writes and (is_known_from_start or was_opened_later or has_leader_written_since)
 
     def _is_behind(self, number: int, shard: Shard, node: int) -> bool:
         """Return whether a follower lacks writes of its leader, or still stores old ones."""

@@ -107,7 +107,7 @@ class StatusChecks:
         # Then its leader would have needed more votes than those of the nodes that have the shard, or may have it.
         most_votes = len(replicas) + self._unpublished_count
         surely_lacking = len(self._talking) - len(self._talking.intersection(replicas))
-        return status.leader is None or most_votes > surely_lacking
+        return status.latest_leader is None or most_votes > surely_lacking
 
     @cached_property
     def _talking(self) -> set[int]:

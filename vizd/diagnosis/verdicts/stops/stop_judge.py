@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING, UNOPENED_REASONS
-from vizd.diagnosis.verdicts.stops.obstacles import CLOSED_SHARD, FAULTS, OF_MOVED_REPLICA, Obstacle
+from vizd.diagnosis.verdicts.stops.obstacles import CLOSED_SHARD, FAULTS, Obstacle
 from vizd.diagnosis.verdicts.stops.proofs import Proof
 from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks, StatusChecks, Voters
 
@@ -167,7 +167,7 @@ class StopJudge:
             elif proof is not Proof.IMPOSSIBLE:
                 self._owing_proof.add(node)
             if obstacle is not None:
-                obstacles.append((node, Obstacle.MOVING if is_oversized and obstacle in OF_MOVED_REPLICA else obstacle))
+                obstacles.append((node, Obstacle.MOVING if is_oversized and obstacle is Obstacle.BEHIND else obstacle))
             elif proof is Proof.IMPOSSIBLE:
                 unchecked.append(node)
 
