@@ -119,7 +119,7 @@ ALLOWED_DEPENDENCIES = {
     "incident_file": ("msgpack", "msgspec", "zope.interface", "zstandard"),
     "diagnosis/notify": ("apprise", "httpx", "msgspec", "requests", "twisted", "urllib3"),
     "cli": ("click", "grpc", "msgspec", "rich"),  # gRPC only for a type.
-    "cli/workbench": ("click", "duckdb", "msgspec"),
+    "cli/workbench": ("click", "duckdb", "msgspec", "zstandard"),
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
     "opener": ("httpx", "msgspec", "xxhash"),
     "sim": (),

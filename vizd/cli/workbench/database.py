@@ -5,13 +5,15 @@ import gc
 import os
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import duckdb
 import msgspec
+import zstandard
 
+from vizd.cli.progress import progress_bar
 from vizd.cli.workbench.run import Run, explaining_write_errors
 from vizd.cli.workbench.tables import COLUMNS, TIME, field_types, other_rows
 from vizd.client.timestamps import MAX_MS
@@ -20,8 +22,6 @@ from vizd.stream.filter import Filter
 
 __all__ = ["Database", "open_database"]
 
-_CONVERSION_SETTINGS = {"threads": "1", "memory_limit": "512MB"}
-"""Python delivers events no faster than one thread converts them. Queries have the defaults of DuckDB."""
 _PARQUET_OPTIONS = "FORMAT parquet, DICTIONARY_SIZE_LIMIT 1024, WRITE_BLOOM_FILTER false, KV_METADATA {pandas: $pandas}"
 """By default, DuckDB prepares a large dictionary for each column, although most are nearly empty."""
 _BATCH_ROWS = 10_000
@@ -112,16 +112,16 @@ class Database:
         """Write the table ``events`` of a run as Parquet. Return its path in the private folder, and its rows.
 
         DuckDB parses and flattens the JSON of the events, which is several times faster than doing that in Python.
-        The JSON goes through a pipe, because it is twenty times as large as the file.
         """
+        lines_path = self._folder / "events.json.zst"
+        count = await _write_lines(run, wanted, lines_path)
         path = self._folder / f"events-{len(self._event_files)}.parquet"
         names = run.names()
         # Each field that DuckDB looks for costs time, even if no event has it.
         types = run.loaded.log.types
         kinds = [kind for kind in KINDS if types >> kind.type.index & 1]
-        read_end, write_end = os.pipe()
         parameters = {
-            "lines": f"/dev/fd/{read_end}",
+            "lines": str(lines_path),
             "types": _event_json_types(kinds),
             "nodes": list(names),
             "names": list(names.values()),
@@ -129,38 +129,32 @@ class Database:
             "path": str(path),
             "pandas": _pandas_metadata(COLUMNS["events"]),
         }
-        statement = f"COPY (SELECT {', '.join(_event_values(kinds))} FROM {_READ_LINES}) TO $path ({_PARQUET_OPTIONS})"
-
-        def convert() -> None:
-            try:
-                with _settings(self._connection, _CONVERSION_SETTINGS):
-                    self._connection.execute(statement, parameters)
-            finally:
-                # If DuckDB has failed, this ends the wait of the writer.
-                os.close(read_end)
-
-        count = 0
-        # Events have no cycles, and searching them for some would take a third of the time.
-        gc.disable()
-        converting = asyncio.get_running_loop().run_in_executor(None, convert)
-        try:
-            with suppress(BrokenPipeError), open(write_end, "wb", buffering=1 << 20) as pipe:  # noqa: ASYNC230, PTH123
-                async for lines, line_count in run.event_lines(wanted):
-                    pipe.write(_with_enum_kinds(lines))
-                    count += line_count
-        finally:
-            gc.enable()
-            await converting
+        select = f"SELECT {', '.join(_event_values(kinds))} FROM {_READ_LINES}"
+        # Each further thread would keep its own rows in memory until their turn to be written.
+        await self.execute("SET threads = 1")
+        with progress_bar():
+            await self.execute(f"COPY ({select}) TO $path ({_PARQUET_OPTIONS})", parameters)
+        await self.execute("RESET threads")
+        lines_path.unlink()
         return path, count
 
 
-@contextmanager
-def _settings(connection: duckdb.DuckDBPyConnection, settings: Mapping[str, str]) -> Iterator[None]:
-    for name, value in settings.items():
-        connection.execute(f"SET {name} = '{value}'")
-    yield
-    for name in settings:
-        connection.execute(f"RESET {name}")
+async def _write_lines(run: Run, wanted: Filter, path: Path) -> int:
+    """Write the events as compressed lines of JSON, and return their number.
+
+    A pipe would need no file, but DuckDB keeps all that it has read from one in memory.
+    """
+    count = 0
+    # Events have no cycles, and searching them for some would take a third of the time.
+    gc.disable()
+    try:
+        with explaining_write_errors(), zstandard.open(path, "wb", cctx=zstandard.ZstdCompressor(level=1)) as file:
+            async for lines, line_count in run.event_lines(wanted):
+                file.write(_with_enum_kinds(lines))
+                count += line_count
+    finally:
+        gc.enable()
+    return count
 
 
 # From JSON lines to columns.
