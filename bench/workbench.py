@@ -23,6 +23,7 @@ from vizd.daemon.loaded_file import load_path
 RATE = 10_000
 MAX_PARQUET_RATIO = 3.0
 MAX_CSV_RATIO = 2.7
+"""Half of the ratio of release 3.1.0."""
 MAX_TENFOLD_RATIO = 12.0
 MAX_MEMORY_MIB = 1_024
 REFERENCE = "import duckdb, sys; duckdb.read_json(sys.argv[1]).write_parquet(sys.argv[2])"
@@ -37,10 +38,12 @@ def cost_of(folder: Path, *command: str | Path) -> Cost:
     """Run a program, and return its CPU time and its largest memory."""
     # As in an installation, modules are compiled only once.
     environment = os.environ | {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": str(folder / "compiled")}
-    process = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    process = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+    with process.stderr:
+        messages = process.stderr.read().decode()
     _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
-    assert process.returncode == 0, command
+    assert process.returncode == 0, (command, messages)
     return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1_024)
 
 
