@@ -46,6 +46,20 @@ window.fetch = async (url, options) => {
 new MutationObserver(() => who.textContent && said.add(who.textContent)).observe(who, {childList: true});
 """
 """After a sign-in, delays the answer about the operator, and notes what the page says."""
+_SUBMIT_TWICE = "const form = document.querySelector('#action form'); form.requestSubmit(); form.requestSubmit()"
+"""As Enter does, pressed twice."""
+_RECORD_DELETES = """
+const plainFetch = fetch;
+window.deletes = [];
+window.fetch = (url, options) => {
+    if (options.method === "DELETE") deletes.push([String(url), options.body ?? null]);
+    return plainFetch(url, options);
+};
+"""
+
+
+def wait_until_it_can_send(page: Page) -> None:
+    page.wait_for("the button works again", lambda: page.find(SUBMIT)[0].get_attribute("aria-disabled") != "true")
 
 
 @functools.cache
@@ -191,6 +205,7 @@ class ActionTests(NightCase):
         self.assertRegex(page.text("#action-effect"), rf"^This replaces: Acknowledged by {BEN_NAME} at .+ \(on it\)\.")
         page.double_tap(SUBMIT, between=lambda: "Tap again" in page.text(STATUS))
         self.assertEqual((self.night.acknowledgement()["by"], len(page.find("#action[open]"))), (BEN_NAME, 1))
+        wait_until_it_can_send(page)
         page.shown(SUBMIT).send_keys(Keys.ENTER)
         page.wait_for("it is replaced", lambda: "by Ana" in page.text("#acknowledged"))
 
@@ -198,11 +213,30 @@ class ActionTests(NightCase):
         self.assertIn("Acknowledged by Ana", page.text("#action-effect"))
         self.night.ask(path, "POST", note="newer")
         self.wait_for_status(page, "(newer)")
-        page.shown(SUBMIT).send_keys(Keys.ENTER)
+        page.run(_SUBMIT_TWICE)
         self.wait_for_status(page, "Tap again")
+        wait_until_it_can_send(page)
         self.assertEqual(self.night.acknowledgement()["note"], "newer")
-        page.press(Keys.ENTER)
+        page.run(_RECORD_DELETES)
+        page.shown(SUBMIT).send_keys(Keys.ENTER)
         page.wait_for("it is withdrawn", lambda: not page.text("#acknowledged"))
+        [(url, body)] = page.run("return deletes")
+        self.assertRegex(url, r"/acknowledgement\?replaces=\d+&severity=critical$")
+        self.assertIsNone(body)
+
+    def test_the_form_to_end_a_silence_follows_it_to_its_replacement_and_to_its_end(self) -> None:
+        self.night.ask("/api/silences", "POST", duration_ms=HOUR_MS, nodes=[3])
+        page = self.open_as(ANA)
+        page.shown("#silences button").click()
+        longer = self.night.ask("/api/silences", "POST", duration_ms=72 * HOUR_MS, nodes=[3], reason="three days")
+        self.wait_for_status(page, "It was replaced.")
+        self.assertIn("(three days)", page.text("#action-effect"))
+        page.shown(SUBMIT).click()
+        self.wait_for_status(page, "Tap again")
+        self.assertEqual([each["id"] for each in self.night.silences()], [longer["id"]])
+        self.night.undo_actions()
+        page.wait_for("it says that it is over", lambda: page.text(STATUS) == "This silence is over.", 20)
+        self.assertEqual(page.find(SUBMIT)[0].get_attribute("aria-disabled"), "true")
 
     def test_the_daemon_refuses_to_replace_a_silence_that_the_page_has_not_seen(self) -> None:
         self.forgiven += r"|\b409\b"
@@ -216,6 +250,7 @@ class ActionTests(NightCase):
         self.wait_for_status(page, "(three days). Tap again")
         self.assertRegex(page.text("#action-effect"), r"^This replaces your silence until .+ UTC \(three days\)")
         self.assertNotIn("still apply", page.text("#action-effect"))
+        wait_until_it_can_send(page)
         self.assertEqual(self.night.silences(), [long_one])
         page.press(Keys.ENTER)
         page.wait_for("it is replaced", lambda: "This replaces your earlier silence" in page.text("#notice"))
@@ -228,6 +263,10 @@ class ActionTests(NightCase):
             (path, "POST", {"replaces": None}, 409),
             (path, "DELETE", {"replaces": made["at_ms"] - 1}, 409),
             (path, "POST", {"replaces": made["at_ms"], "severity": "warning"}, 409),
+            (f"{path}?replaces={made['at_ms'] - 1}", "DELETE", {}, 409),
+            (f"{path}?severity=warning", "DELETE", {}, 409),
+            (f"{path}?severity=bad", "DELETE", {}, 400),
+            (f"{path}?note=x", "DELETE", {}, 400),
             (path, "POST", {"severity": "bad"}, 400),
             (path, "POST", {"replaces": "Ben"}, 400),
             ("/api/silences", "POST", of_node_3 | {"replaces": "gone"}, 409),
@@ -377,6 +416,39 @@ class FailureTests(NightCase):
         page.press(Keys.ESCAPE)
         page.shown("#all-incidents").click()
         page.wait_for("the list does not know the end", lambda: page.text(".incident .lasted") == "no end seen")
+
+
+class ChangingIncidentTests(NightCase):
+    def setUp(self) -> None:
+        self._pages = []
+        self.night = Night("--incident-end-s=1")
+        self.addCleanup(self.night.close)
+
+    def test_a_second_death_needs_another_tap_and_the_daemon_checks_that_too(self) -> None:
+        path = f"/api/incidents/{self.night.incident_id}"
+        page = self.open_as(ANA)
+        page.shown("#acknowledge").click()
+        page.press("no impact")
+        seen = self.night.ask(path)["incident"]
+        self.night.kill(2)
+        page.wait_for("the form has the change", lambda: "It has become worse: " in page.text(STATUS), 30)
+        page.press(Keys.ENTER)
+        wait_until_it_can_send(page)
+        self.assertEqual((self.night.acknowledgement(), page.run(_TYPED)), (None, "no impact"))
+        self.assertEqual(self.night.ask(path)["incident"]["severity"], seen["severity"])
+        for target, body in ((f"{path}/acknowledgement", {}), ("/api/silences", {"duration_ms": HOUR_MS})):
+            with self.assertRaises(
+                HTTPError, self.night.ask, target, "POST", worsened_ms=seen["worsened_ms"], **body
+            ) as refusal:
+                self.assertEqual(refusal.code, 409)
+
+    def test_a_form_says_that_its_incident_has_ended_and_keeps_the_text(self) -> None:
+        page = self.open_as(ANA)
+        page.shown("#acknowledge").click()
+        page.press("typed")
+        self.night.ask("/api/nodes/3", "DELETE")
+        page.wait_for("it says so", lambda: page.text(STATUS).startswith("The incident has ended"), 60)
+        self.assertEqual((page.run(_TYPED), page.find(SUBMIT)[0].get_attribute("aria-disabled")), ("typed", "true"))
 
 
 class ManyNodesTests(NightCase):

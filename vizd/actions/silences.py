@@ -115,7 +115,9 @@ class SilenceActions:
 
     async def end(self, caller: Caller, silence_id: str) -> Silence:
         """End an active or planned silence, whoever owns it, and return it."""
-        problem = f"there is no active or planned silence {silence_id[:80]!r}: it is over, or the id is wrong"
+        problem = (
+            f"there is no active or planned silence {silence_id[:80]!r}: it is over or was replaced, or the id is wrong"
+        )
         # The id is not checked first: another daemon may have stored the silence a moment ago.
         ended = await self._store_end(caller, silence_id[:80])
         if not ended:

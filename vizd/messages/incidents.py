@@ -161,6 +161,7 @@ class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=Tr
     archived: Annotated[bool, "`true` if only the archive still has it"] = False
     acknowledgement: Annotated[Acknowledgement | None, "`null` unless an operator works on the open incident"] = None
     actions: Annotated[list[Action], "up to 50 things that operators have done, in the order of time"] = []
+    worsened_ms: Annotated[Ms | None, "when it last became worse, which ends an acknowledgement; or `null`"] = None
 
 
 class Incident(TypedDict):
@@ -188,6 +189,7 @@ class Incident(TypedDict):
     archived: bool
     acknowledgement: Acknowledgement | None
     actions: list[Action]
+    worsened_ms: int | None
 
 
 class _NodeCounts(TypedDict):

@@ -104,8 +104,10 @@ type Action = {
   look?(): any;
   /** A sentence about what has changed since an earlier `look`; empty if nothing has. */
   changeSince?(seen: any): string;
+  /** A sentence if its subject is gone, so that it can't be sent any more. */
+  gone?(): string | undefined;
   /** Undefined while the fields are incomplete or invalid. */
-  request(): [method: string, path: string, body?: object] | undefined;
+  request(): [method: string, path: string, fields?: object] | undefined;
   /** What the page says when the daemon has stored it. */
   result(answer: any): string;
 };

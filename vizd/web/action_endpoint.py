@@ -16,6 +16,7 @@ from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import internal_error, send_json
 from vizd.web.http_channel import MAX_BODY_BYTES, BoundedRequest
 from vizd.web.parts import DaemonParts
+from vizd.web.query import InvalidParameter
 
 __all__ = ["ActionEndpoint", "Body", "read_body"]
 
@@ -82,8 +83,10 @@ class ActionEndpoint(ApiEndpoint[DaemonParts]):
         address = self.client_of(request).address
         name = self._admission.check_operator(self.authorization_values(request), address)
         # If ``?nodes=2`` were ignored, the whole cluster would be silenced.
-        if any(not name.startswith("_") for name in self.query(request).names):
-            raise Refused(400, "parameter", "an action takes no query: put its fields into a JSON body")
+        known_names = self.operation.query_names
+        if any(not name.startswith("_") and name not in known_names for name in self.query(request).names):
+            allowed = f"only {' and '.join(known_names)} in its" if known_names else "no"
+            raise Refused(400, "parameter", f"this action takes {allowed} query: put its fields into a JSON body")
         ensureDeferred(self._answer(request, actions, Caller(name, address)))
         return NOT_DONE_YET
 
@@ -105,6 +108,8 @@ class ActionEndpoint(ApiEndpoint[DaemonParts]):
             return await self.act(request, actions, caller)
         except Refused as why:
             return why
+        except InvalidParameter as error:
+            return Refused(400, "parameter", str(error))
         except ActionError as error:
             status, code = _STATUS_AND_CODE[error.reason]
             return Refused(status, code, error.text, _RETRY_S if status == 503 else None)

@@ -12,7 +12,7 @@ from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.state.silences import Silence
 
-__all__ = ["check_acknowledgement", "check_own_silence", "check_severity"]
+__all__ = ["check_acknowledgement", "check_own_silence", "check_severity", "check_worsening"]
 
 
 def check_acknowledgement(incident: Incident, expected_ms: int | UnsetType | None) -> None:
@@ -46,3 +46,11 @@ def check_severity(incidents: Sequence[Incident], expected: str | UnsetType | No
     worst = min((incident.severity for incident in incidents), key=SEVERITIES.index, default=None)
     if worst != expected:
         raise ActionError(Reason.CONFLICT, f"the severity is {worst} by now" if worst else "no incident is open")
+
+
+def check_worsening(incidents: Iterable[Incident], seen_ms: int | UnsetType | None) -> None:
+    """Raise ``ActionError`` if one of some incidents has become worse after this time; for ``None``, ever."""
+    if seen_ms is UNSET:
+        return
+    if any((incident.worsened_ms or 0) > (seen_ms or 0) for incident in incidents):
+        raise ActionError(Reason.CONFLICT, "the incident has become worse")

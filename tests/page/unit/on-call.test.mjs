@@ -10,6 +10,11 @@ test("a silence of a daemon without operators names no owner", () => {
   assert.match(silenceText(silence, 0), /^Notifications about node 1 are silenced until [\d:]+ \S+ \(new disk\)$/);
 });
 
+test("an error names no path of the API", () => {
+  const error = new ApiError(404, "there is no incident 'a' in the log: use an id from /api/incidents", "not_found");
+  assert.equal(failureText(error), "Not done: there is no incident 'a' in the log.");
+});
+
 test("only a refusal says that an action is not done", () => {
   const outcome = (status, code) => failureText(new ApiError(status, "why", code)).split(":")[0];
   assert.deepEqual([outcome(409, "conflict"), outcome(429), outcome(503, "not_stored")], Array(3).fill("Not done"));

@@ -59,9 +59,8 @@ class Night:
         self.daemon = Daemon(*options)
         self._stack.callback(self.daemon.kill)
 
-        nodes = [self._start_node(number, name) for number, name in enumerate(names, 1)]
-        nodes[2].close(0)
-        self._tell(nodes[0], event_json("Swim.Confirm", node=3))
+        self._nodes = {number: self._start_node(number, name) for number, name in enumerate(names, 1)}
+        self.kill(3)
         self.daemon.wait_until(lambda: any(each["shards"] for each in self.ask("/api/incidents")["incidents"]))
         self.incident_id = self.ask("/api/incidents")["incidents"][0]["id"]
         self.link = f"/?incident={self.incident_id}"
@@ -77,6 +76,11 @@ class Night:
         now_ms = time.time_ns() // 1_000_000
         node.emit_all(event_of(event | {"ts": now_ms}) for event in events)
         assert node.flush(PATIENCE_S), node.stats
+
+    def kill(self, number: int) -> None:
+        """End a node, and let node 1 confirm it as dead."""
+        self._nodes[number].close(0)
+        self._tell(self._nodes[1], event_json("Swim.Confirm", node=number))
 
     def ask(self, path: str, method: str = "GET", **body: Any) -> Any:
         """Send a request as Ben, and return the answer."""

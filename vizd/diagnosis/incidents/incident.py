@@ -326,6 +326,7 @@ class Incident:
     node_labels: tuple[str, ...] = ()
     acknowledgement: Acknowledgement | None = None
     actions: tuple[Action, ...] = ()
+    worsened_ms: int | None = None
 
     def overlaps(self, from_ms: int | None, to_ms: int | None) -> bool:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""

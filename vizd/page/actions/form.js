@@ -9,6 +9,10 @@ import { notice } from "../ui/notice.js";
 
 /** The daemon's limit for active and planned silences. */
 const MAX_SILENCES = 20;
+/** After a tap has confirmed a change, the next one counts only after this time. A double tap or key is faster. */
+const READING_MS = 1_000;
+/** Matches the last clause of an error if it names a path of the API. */
+const ADVICE_FOR_PROGRAMS = /[:;][^:;]*\/api\/.*$/;
 
 export class ActionForm {
   #dialog = /** @type {HTMLDialogElement} */ (byId("action"));
@@ -21,6 +25,7 @@ export class ActionForm {
   #seen;
   /** The change that a tap has confirmed. */
   #confirmed = "";
+  #isReading = false;
   /** The parts of the open form. */
   #effect;
   #submit;
@@ -66,6 +71,8 @@ export class ActionForm {
       this.#status,
     ]);
     form.oninput = () => this.draw();
+    // Nor must a key that is held down.
+    form.onkeydown = (event) => void (event.repeat && event.key === "Enter" && event.preventDefault());
     form.onsubmit = (event) => {
       event.preventDefault();
       this.#send();
@@ -82,6 +89,7 @@ export class ActionForm {
     let status = this.#failure?.text ?? "";
     if (this.#change) status += ` Changed since this form opened: ${this.#change}`;
     else if (this.#confirmed) status += ` Not done, because of a change: ${this.#confirmed} Tap again to go on.`;
+    status = this.#gone ?? status;
     if (page.isStale) status += " Nothing can be sent until the page has current data.";
     setText(this.#status, this.#isSending ? "Waiting for the daemon." : status.trim());
     setText(this.#effect, this.#action.effect());
@@ -96,7 +104,17 @@ export class ActionForm {
     return (!this.page.isStale && this.#action.changeSince?.(this.#seen)) || "";
   }
 
+  /** A sentence if the subject of the action is gone. Without current data, that is not known either. */
+  get #gone() {
+    return this.page.isOutOfDate ? undefined : this.#action.gone?.();
+  }
+
   #confirmChange() {
+    this.#isReading = true;
+    setTimeout(() => {
+      this.#isReading = false;
+      this.draw();
+    }, READING_MS);
     this.#confirmed = this.#change;
     this.#seen = this.#action.look();
     this.#failure = undefined;
@@ -120,7 +138,8 @@ export class ActionForm {
   }
 
   get #canSend() {
-    return !this.#isSending && !this.page.isStale && this.#action.request() !== undefined;
+    const isBlocked = this.#isSending || this.#isReading || this.page.isStale || this.#gone;
+    return !isBlocked && this.#action.request() !== undefined;
   }
 
   async #send() {
@@ -148,7 +167,8 @@ export class ActionForm {
       this.#failure = {
         text: failureText(error),
         isOver: this.#watchCause(error),
-        isConflict: error.code === "conflict",
+        // What is not found may have been replaced.
+        isConflict: ["conflict", "not_found"].includes(error.code),
       };
       if (!this.#dialog.open) this.#dialog.showModal();
       // The token may be revoked, or a viewer's by now.
@@ -165,7 +185,7 @@ export class ActionForm {
 export function failureText(/** @type {ApiError} */ error) {
   if (error.isWrongToken) return "Not done: your token was refused. Sign in, and try again.";
   const isRefused = error.isRefusal || error.status === 429 || error.code === "not_stored";
-  if (isRefused) return `Not done: ${error.message}.`;
+  if (isRefused) return `Not done: ${error.message.replace(ADVICE_FOR_PROGRAMS, "")}.`;
   const reason = error.code === "unconfirmed" ? "the daemon has not stored it in time" : error.message;
   return `Not confirmed: ${reason}. The action may still take effect.`;
 }

@@ -1,7 +1,7 @@
 /** The actions of an operator. Each function returns the `Action` that `ActionForm` shows and sends. */
 import { worstSeverity } from "../data/incidents.js";
 import { HOUR_MS, formatCount, formatDuration } from "../text/numbers.js";
-import { acknowledgementText, zonedText } from "../text/on-call.js";
+import { acknowledgementText, silenceText, zonedText } from "../text/on-call.js";
 import { element, setAttribute, setPieces } from "../ui/dom.js";
 
 const DURATIONS_MS = [0.25, 0.5, 1, 2, 4, 8, 24, 72].map((hours) => hours * HOUR_MS);
@@ -45,6 +45,19 @@ function severityChange(before, now) {
   return now ? `The severity is now ${now}.` : "The incident has ended.";
 }
 
+/** When one of some incidents last became worse, in a way that ends an acknowledgement; null if none has. */
+const lastWorsened = (incidents) => Math.max(0, ...incidents.map(({ worsened_ms }) => worsened_ms ?? 0)) || null;
+
+/** A sentence if an incident has become worse since `seen`; else an empty string. Both are lists of incidents. */
+function worsening(seen, now) {
+  const worsenedMs = lastWorsened(now);
+  if (worsenedMs <= lastWorsened(seen)) return "";
+  const { title, rest } = now.find(({ worsened_ms }) => worsened_ms === worsenedMs);
+  return `It has become worse: ${title} ${rest ?? ""}`.trim();
+}
+
+const joined = (...sentences) => sentences.filter(Boolean).join(" ");
+
 /** What the actions on an acknowledgement share. They follow the incident while their form is open. */
 function acknowledgementParts(/** @type {Page} */ { store, time }, opened) {
   const look = () => store.incidents.follow(opened.id) ?? opened;
@@ -54,17 +67,18 @@ function acknowledgementParts(/** @type {Page} */ { store, time }, opened) {
   const changeSince = (seen) => {
     const isOther = madeAt(seen) !== madeAt(look());
     const ofAcknowledgement = isOther ? `${describe() ?? "The acknowledgement has ended"}.` : "";
-    return `${ofAcknowledgement} ${severityChange(seen.severity, look().severity)}`.trim();
+    return joined(ofAcknowledgement, worsening([seen], [look()]), severityChange(seen.severity, look().severity));
   };
+  const gone = () => (look().open ? undefined : "The incident has ended, and has no reminders any more.");
   /** The fields with which the daemon checks that the page is not behind. */
   const expected = () => ({ replaces: madeAt(look()), severity: look().severity });
-  return { look, describe, changeSince, expected };
+  return { look, describe, changeSince, gone, expected };
 }
 
 /** @returns {Action} */
 export function acknowledge(/** @type {Page} */ page, incident) {
   const { fields, text, isTooLong, durationMs, until } = commonFields(page, 24, "Note");
-  const { look, describe, changeSince, expected } = acknowledgementParts(page, incident);
+  const { look, describe, changeSince, gone, expected } = acknowledgementParts(page, incident);
   const stillPages = `It still pages if it becomes worse.${existingSilences(page)}`;
   return {
     title: `Acknowledge: ${incident.title}`,
@@ -72,13 +86,15 @@ export function acknowledge(/** @type {Page} */ page, incident) {
     fields,
     look,
     changeSince,
+    gone,
     effect() {
       const replaced = describe() ? `This replaces: ${describe()}. ` : "";
       return `${replaced}${until()}, its reminders stop. ${stillPages} ${ABOUT_PAGERS}`;
     },
     request() {
       if (isTooLong()) return undefined;
-      return ["POST", acknowledgementPath(incident), { note: text.value, duration_ms: durationMs(), ...expected() }];
+      const seen = { ...expected(), worsened_ms: lastWorsened([look()]) };
+      return ["POST", acknowledgementPath(incident), { note: text.value, duration_ms: durationMs(), ...seen }];
     },
     result: () => `Acknowledged. ${ABOUT_PAGERS}`,
   };
@@ -86,7 +102,7 @@ export function acknowledge(/** @type {Page} */ page, incident) {
 
 /** @returns {Action} */
 export function withdraw(/** @type {Page} */ page, incident) {
-  const { look, describe, changeSince, expected } = acknowledgementParts(page, incident);
+  const { look, describe, changeSince, gone, expected } = acknowledgementParts(page, incident);
   const effect = `The daemon sends reminders of this incident again.${existingSilences(page)}`;
   return {
     title: "Withdraw the acknowledgement",
@@ -95,6 +111,7 @@ export function withdraw(/** @type {Page} */ page, incident) {
     fields: [],
     look,
     changeSince,
+    gone,
     effect: () => (describe() ? `This withdraws: ${describe()}. ${effect}` : "There is nothing to withdraw."),
     request: () => (describe() ? ["DELETE", acknowledgementPath(incident), expected()] : undefined),
     result: () => "The acknowledgement is withdrawn.",
@@ -146,7 +163,8 @@ export function silence(/** @type {Page} */ page, chosenIds) {
     !isPlanned && by === page.operator.name && String(nodes) === chosen()?.join();
   const isAffected = ({ open, nodes }) => open && (!chosen().length || chosen().some((id) => nodes.includes(id)));
   const replacedIn = ({ silences }) => silences.find(isReplaced);
-  const severityIn = ({ incidents }) => worstSeverity(incidents.filter(isAffected));
+  const affectedIn = ({ incidents }) => incidents.filter(isAffected);
+  const severityIn = (looked) => worstSeverity(affectedIn(looked));
   // A sentence that came with new data would move the buttons.
   const silencesAtStart = page.silences;
   const describe = ({ until_ms, reason }) =>
@@ -161,7 +179,8 @@ export function silence(/** @type {Page} */ page, chosenIds) {
       const replaced = replacedIn(look());
       const ofOther = replaced ? `This now replaces ${describe(replaced)}.` : "Your earlier silence has ended.";
       const ofSilence = replacedIn(seen)?.id === replaced?.id ? "" : ofOther;
-      return `${ofSilence} ${severityChange(severityIn(seen), severityIn(look()))}`.trim();
+      const ofFaults = worsening(affectedIn(seen), affectedIn(look()));
+      return joined(ofSilence, ofFaults, severityChange(severityIn(seen), severityIn(look())));
     },
     effect() {
       if (problem()) return problem();
@@ -175,7 +194,11 @@ export function silence(/** @type {Page} */ page, chosenIds) {
     request() {
       if (problem() || isTooLong()) return undefined;
       const nodes = chosen().length ? chosen() : undefined;
-      const expected = { replaces: replacedIn(look())?.id ?? null, severity: severityIn(look()) };
+      const expected = {
+        replaces: replacedIn(look())?.id ?? null,
+        severity: severityIn(look()),
+        worsened_ms: lastWorsened(affectedIn(look())),
+      };
       return ["POST", "api/silences", { nodes, duration_ms: durationMs(), reason: text.value, ...expected }];
     },
     result(answer) {
@@ -185,15 +208,28 @@ export function silence(/** @type {Page} */ page, chosenIds) {
   };
 }
 
-/** @returns {Action} */
-export function endSilence({ id }, description) {
+/**
+ * It follows its silence to the one with which the owner has replaced it.
+ * @returns {Action}
+ */
+export function endSilence(/** @type {Page} */ page, opened) {
+  const isSuccessor = ({ by, nodes, isPlanned, from_ms }) =>
+    by === opened.by &&
+    String(nodes) === String(opened.nodes) &&
+    (isPlanned ? from_ms === opened.from_ms : !opened.isPlanned);
+  const look = () => page.silences.find(({ id }) => id === opened.id) ?? page.silences.find(isSuccessor);
+  const describe = (each) => `${silenceText(each, page.time.now, each.isPlanned)}.`;
+  const effect = "The notifications of open incidents that only this silence holds back are then sent.";
   return {
     title: "End the silence",
     verb: "End",
     isUndo: true,
-    fields: [element("p", description)],
-    effect: () => "The notifications of open incidents that only this silence holds back are then sent.",
-    request: () => ["DELETE", `api/silences/${id}`],
+    fields: [],
+    look,
+    changeSince: (seen) => (look() && look().id !== seen?.id ? `It was replaced. ${describe(look())}` : ""),
+    gone: () => (look() ? undefined : "This silence is over."),
+    effect: () => `${describe(look() ?? opened)} ${effect}`,
+    request: () => look() && ["DELETE", `api/silences/${look().id}`],
     result: () => "The silence has ended.",
   };
 }

@@ -67,7 +67,7 @@ export class OnCall {
     const { time, silences, isPast, canAct } = this.page;
     const textOf = (each) => `${isPast ? "Now: " : ""}${silenceText(each, time.now, each.isPlanned)}.`;
     const createRow = (current) => {
-      const end = () => this.form.open(endSilence(current(), textOf(current())));
+      const end = () => this.form.open(endSilence(this.page, current()));
       return element("li", [element("span"), onClick(element("button.button", "End"), end)]);
     };
     setHidden(byId("silences"), !silences.length);

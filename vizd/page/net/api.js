@@ -96,8 +96,10 @@ export async function identify(sentToken, prefix = "") {
  * Send an action, and return the silence or the acknowledgement that the daemon has stored or ended. Throws ApiError.
  * A refusal does not stop the page's other requests, because reading may need no token.
  */
-export async function act(/** @type {ReturnType<Action["request"]>} */ [method, path, body]) {
-  const answer = await send(path, readJson, { method, body: JSON.stringify(body) });
+export async function act(/** @type {ReturnType<Action["request"]>} */ [method, path, fields]) {
+  // Some load balancers refuse a DELETE with a body.
+  const content = method === "DELETE" ? { parameters: fields } : { body: JSON.stringify(fields) };
+  const answer = await send(path, readJson, { method, ...content });
   if (answer?.until_ms === undefined) throw foreignAnswer();
   return answer;
 }

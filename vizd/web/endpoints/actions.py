@@ -12,6 +12,7 @@ from vizd.actions.checks import MAX_DURATION_MS, MAX_TEXT_CHARACTERS, MIN_DURATI
 from vizd.actions.silences import MAX_NODES
 from vizd.actions.store import Caller
 from vizd.diagnosis.findings.finding import SEVERITIES
+from vizd.diagnosis.incidents.incident import Incident
 from vizd.messages import actions as declared
 from vizd.messages.fields import sent_fields
 from vizd.messages.incidents import Acknowledgement, Silence
@@ -34,8 +35,9 @@ from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_json
 from vizd.web.endpoints.incidents import ID, find_incident
-from vizd.web.expectations import check_acknowledgement, check_own_silence, check_severity
+from vizd.web.expectations import check_acknowledgement, check_own_silence, check_severity, check_worsening
 from vizd.web.parts import DaemonParts
+from vizd.web.query import choice, number
 
 __all__ = [
     "AcknowledgeEndpoint",
@@ -56,6 +58,9 @@ _EXPECTED_OF_INCIDENT = {
     "replaces": with_description(nullable(integer()), "refuse unless its acknowledgement has this `at_ms`; null: none"),
     "severity": with_description(_SEVERITY, "refuse unless the incident has this one"),
 }
+_WORSENED = nullable(integer())
+_REPLACES = number("replaces", "as in the body, which some load balancers refuse in a DELETE")
+_EXPECTED_SEVERITY = choice("severity", SEVERITIES, "as in the body")
 _MAX_MERGES = 100
 """The archive is searched for each merge that an old id has gone through."""
 
@@ -115,6 +120,7 @@ class _SilenceBody(Body):
     from_ms: int | msgspec.UnsetType = msgspec.UNSET
     replaces: str | msgspec.UnsetType | None = msgspec.UNSET
     severity: str | msgspec.UnsetType | None = msgspec.UNSET
+    worsened_ms: int | msgspec.UnsetType | None = msgspec.UNSET
 
     def node_texts(self) -> list[int | str]:
         """Return the nodes; none for the whole cluster. A script's empty variable must not mean that."""
@@ -147,6 +153,7 @@ class BeginSilenceEndpoint(ActionEndpoint):
                 "severity": with_description(
                     _SEVERITY, "refuse unless this is the worst one of the open incidents of these nodes; null: none"
                 ),
+                "worsened_ms": with_description(_WORSENED, "refuse if one of these incidents has a later one"),
             },
         ),
         schemas=_schemas(declared.NewSilence),
@@ -159,7 +166,9 @@ class BeginSilenceEndpoint(ActionEndpoint):
         nodes = tuple(member.publisher.node for member in members)
         check_own_silence(self.parts.present.silences, caller.name, nodes, body.replaces)
         open_incidents = self.parts.incidents.between(None, None, only_open=True)
-        check_severity([each for each in open_incidents if not nodes or set(each.nodes) & set(nodes)], body.severity)
+        affected = [each for each in open_incidents if not nodes or set(each.nodes) & set(nodes)]
+        check_severity(affected, body.severity)
+        check_worsening(affected, body.worsened_ms)
         from_ms = None if body.from_ms is msgspec.UNSET else body.from_ms
         silence, replaced = await actions.silences.begin(caller, members, body.duration_ms, body.reason, from_ms)
         describe = self.parts.present.describe_silence
@@ -214,13 +223,21 @@ class _ExpectingBody(Body):
         incident = None if open_id is None else parts.incidents.get(open_id)
         # The action itself refuses one that has ended.
         if incident is not None:
-            check_acknowledgement(incident, self.replaces)
-            check_severity([incident], self.severity)
+            self._check_open(incident)
+
+    def _check_open(self, incident: Incident) -> None:
+        check_acknowledgement(incident, self.replaces)
+        check_severity([incident], self.severity)
 
 
 class _AcknowledgementBody(_ExpectingBody):
     note: str = ""
     duration_ms: int = DEFAULT_DURATION_MS
+    worsened_ms: int | msgspec.UnsetType | None = msgspec.UNSET
+
+    def _check_open(self, incident: Incident) -> None:
+        super()._check_open(incident)
+        check_worsening([incident], self.worsened_ms)
 
 
 class AcknowledgeEndpoint(ActionEndpoint):
@@ -233,7 +250,13 @@ class AcknowledgeEndpoint(ActionEndpoint):
         summary="Acknowledge an incident, which stops its reminders",
         parameters=(ID,),
         body=object_with(
-            {}, {"note": _TEXT, "duration_ms": _DURATION | {"default": DEFAULT_DURATION_MS}} | _EXPECTED_OF_INCIDENT
+            {},
+            {
+                "note": _TEXT,
+                "duration_ms": _DURATION | {"default": DEFAULT_DURATION_MS},
+                **_EXPECTED_OF_INCIDENT,
+                "worsened_ms": with_description(_WORSENED, "refuse if the incident has a later one"),
+            },
         ),
         schemas=_schemas(Acknowledgement),
         refusals=(404, 409),
@@ -255,7 +278,7 @@ class WithdrawEndpoint(ActionEndpoint):
         method="DELETE",
         name="withdrawAcknowledgement",
         summary="Withdraw the acknowledgement of an incident",
-        parameters=(ID,),
+        parameters=(ID, _REPLACES, _EXPECTED_SEVERITY),
         body=object_with({}, _EXPECTED_OF_INCIDENT),
         schemas=_schemas(Acknowledgement),
         refusals=(404, 409),
@@ -263,7 +286,11 @@ class WithdrawEndpoint(ActionEndpoint):
 
     async def act(self, request: Request, actions: Actions, caller: Caller) -> dict[str, Any]:
         body = read_body(request, _ExpectingBody)
+        query = self.query(request)
+        given = {each.name: query[each] for each in (_REPLACES, _EXPECTED_SEVERITY)}
+        of_query = msgspec.convert({name: value for name, value in given.items() if value is not None}, _ExpectingBody)
         incident_id = _incident_id(self.parts, request)
+        of_query.check(self.parts, incident_id)
         body.check(self.parts, incident_id)
         withdrawn = await actions.acknowledgements.withdraw(caller, incident_id)
         return sent_fields(Acknowledgement, withdrawn)

@@ -27,6 +27,7 @@ class Response(msgspec.Struct):
     :ivar dropped_until_ms: the same for all operators, as release 3.0.0 has stored it.
     :ivar has_gained_alarm: since the last update, it was merged with a critical incident that nobody had acknowledged.
     :ivar held_faults: the new faults of a page that still waits for the verdicts about further shards.
+    :ivar worsened_ms: when it last became worse in a way that ends an acknowledgement, whether or not it had one.
     """
 
     acknowledgement: Acknowledgement | None = None
@@ -38,6 +39,7 @@ class Response(msgspec.Struct):
     has_gained_alarm: bool = False
     dropped_until_by: dict[str, int] = {}
     held_faults: frozenset[Fault] = frozenset()
+    worsened_ms: int | None = None
 
     @property
     def last_change_ms(self) -> int:

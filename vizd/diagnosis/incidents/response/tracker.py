@@ -145,6 +145,9 @@ class ResponseTracker:
         is_worse = bool(news) and is_followed
         is_worse |= response.has_gained_alarm
         response.has_gained_alarm = False
+        if is_worse:
+            response.worsened_ms = now_ms
+            self._descriptions.note_change([record])
         acknowledgement = response.acknowledgement
         if acknowledgement is None:
             return

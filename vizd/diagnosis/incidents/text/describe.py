@@ -145,6 +145,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         advice=parts.advice,
         node_labels=tuple(node_labels),
         acknowledgement=record.response.acknowledgement_at(severity) if is_open else None,
+        worsened_ms=record.response.worsened_ms,
         actions=record.response.actions,
     )
 
