@@ -19,13 +19,14 @@ from vizd.diagnosis.verdicts.stops.obstacles import Obstacle
 from vizd.diagnosis.verdicts.stops.open_shards import open_on
 from vizd.diagnosis.verdicts.stops.sample import Sample
 from vizd.diagnosis.verdicts.storage.span import Engine
+from vizd.diagnosis.verdicts.timings import ENGINE_REPORT_MS
 
 __all__ = ["FOLLOWING_MS", "LISTING_MS", "IndexLag", "Proof", "Proofs", "stored_ms"]
 
 FOLLOWING_MS = 3_000
 """A follower reports a write within this time of its leader."""
-LISTING_MS = 10_000 + FOLLOWING_MS
-"""A node has reported its open shards within this time of its connect. An idle engine reports once in 10 s."""
+LISTING_MS = ENGINE_REPORT_MS + FOLLOWING_MS
+"""A node has reported its open shards within this time of its connect."""
 _MAX_CATCHING_UP_MS = 600_000
 """For this time after its return, a replica that writes much more than its leader is catching up. Later, such a
 difference is taken to be usual for it."""
