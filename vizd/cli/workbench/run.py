@@ -6,7 +6,8 @@ import tempfile
 from collections.abc import AsyncIterator, Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from functools import partial
+from functools import lru_cache, partial
+from itertools import chain
 from typing import Any, NamedTuple, cast
 
 import msgspec
@@ -49,15 +50,30 @@ class Gap(NamedTuple):
     events: int | None = None
 
 
+class _Event(msgspec.Struct, gc=False):
+    """The fields of an event that the table needs. ``event`` is MessagePack until ``_as_json`` replaces it."""
+
+    ts: int
+    node: int
+    event: msgspec.Raw
+    shard: int | msgspec.UnsetType | None = msgspec.UNSET
+
+
 class _Batch(msgspec.Struct):
     """An item of a ``windows`` chunk. A gap has none of these fields."""
 
     window_start: int = 0
     window_end: int = 0
-    events: list[dict[str, Any]] = []
+    events: list[_Event] = []
 
 
 _encode_lines = msgspec.json.Encoder().encode_lines
+
+
+@lru_cache(maxsize=16_384)
+def _as_json(packed: bytes) -> msgspec.Raw:
+    """Return MessagePack as JSON. Most events repeat an earlier one, apart from their times."""
+    return msgspec.Raw(msgspec.json.encode(msgspec.msgpack.decode(packed)))
 
 
 @dataclass(slots=True)
@@ -146,6 +162,8 @@ class Run:
             return []
         try:
             batches = chunk.items(_Batch)
+            for event in chain.from_iterable(batch.events for batch in batches):
+                event.event = _as_json(bytes(event.event))
         except ValueError:
             self._found_gaps.append(Gap("corrupt", head.from_ms, head.to_ms, events=head.events))
             return []
