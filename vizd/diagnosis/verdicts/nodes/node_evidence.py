@@ -17,7 +17,6 @@ from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 
 __all__ = [
-    "CATCHING_UP_MS",
     "LEAVING_MS",
     "MAX_CONFIRMATIONS",
     "RECONNECT_MS",

@@ -9,13 +9,13 @@ from functools import cache, cached_property
 from typing import NamedTuple
 
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.nodes.node_evidence import CATCHING_UP_MS
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, NEVER_OPENED, TALKING, UP, NodeStatus, ShardStatus
 from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, Obstacle
 from vizd.diagnosis.verdicts.stops.proofs import FOLLOWING_MS, LISTING_MS, IndexLag, Proof, Proofs, stored_ms
 from vizd.diagnosis.verdicts.stops.sample import Sample
 from vizd.diagnosis.verdicts.storage.span import Engine
+from vizd.diagnosis.verdicts.timings import CATCHING_UP_MS
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 
 __all__ = ["STEADY_MS", "EvidenceChecks", "StatusChecks", "Voters", "status_obstacle"]
