@@ -36,7 +36,7 @@ class Operations(SynchronousTestCase):
         mentioned = set(re.findall(r"`(--[a-z-]+)`", OF_VIZCTL.read_text()))
         existing = {name for command in vizctl.commands.values() for option in command.params for name in option.opts}
         self.assertTrue(mentioned)
-        self.assertLessEqual(mentioned, existing)
+        self.assertLessEqual(mentioned, existing | {f"--{option.name}" for option in OPTIONS})
 
     def test_the_metrics_in_the_guides_exist(self) -> None:
         mentioned = set(METRIC.findall(HOWTO_TEXT))
