@@ -24,12 +24,16 @@ class Cluster(LoggedCluster):
     def __init__(self, max_age_ms: int = HOUR_MS) -> None:
         super().__init__(max_age_ms)
         self.processes = {1: 1, 2: 1, 3: 1}
+        self.fsync_ms = dict.fromkeys(self.processes, 1)
         self.connect(*self.processes)
         self.work(10)
 
     def work(self, seconds: int) -> None:
         for _ in range(seconds):
-            events = [window_event("Wal.Fsync", node, ts=self.now_ms, node=node, ms=1) for node in self.processes]
+            events = [
+                window_event("Wal.Fsync", node, ts=self.now_ms, node=node, ms=self.fsync_ms[node])
+                for node in self.processes
+            ]
             marks = [mark(node, process, events=1) for node, process in self.processes.items()]
             self.happen(events, *marks, length_ms=1_000)
 
@@ -92,6 +96,18 @@ class IncidentTests(CheckCase):
         self.assertEqual(problem["severity"], "warning")
         self.check(PASS, cluster, "--allow", problem["cause"])
         self.assertIn("no data comes from node 2", self.doubt(cluster, "--fail-on", "critical"))
+
+    def test_an_allowed_slow_disk_does_not_excuse_the_freeze_of_its_node(self) -> None:
+        cluster = Cluster()
+        cluster.fsync_ms[2] = 400
+        cluster.work(40)
+        [problem] = self.check(FAIL, cluster)["problems"]
+        self.assertEqual(problem["cause"], "fsync-slow")
+        self.check(PASS, cluster, "--allow", "fsync-slow")
+        del cluster.processes[2]
+        cluster.work(5)
+        cluster.happen([], mark(2, connected=False, end=SILENT))
+        self.assertIn("no data comes from node 2", self.doubt(cluster, "--allow", "fsync-slow", "--to", "-3s"))
 
 
 class DoubtTests(CheckCase):
