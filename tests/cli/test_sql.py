@@ -259,6 +259,15 @@ class CommandTests(FileCase):
             "reads": 6, "incidents": 0, "critical_incidents": 0,
         }})  # fmt: skip
 
+    def test_the_log_that_a_restarted_replica_applies_again_is_no_load(self) -> None:
+        cluster = known_load()
+        cluster.send(2, "Wal.SegmentGc", connected=False, end="closed")
+        cluster.wait(10)
+        cluster.send(2, "Lsm.Operations", {"writes_begun": 900, "writes_ended": 900})
+        rows = self.printed_json("summary", "--file", self.saved(cluster.file()))
+        [writes] = [row["value"] for row in rows if row["figure"] == "writes"]
+        self.assertEqual(writes, 54)
+
     def test_two_runs_are_compared_by_their_rates(self) -> None:
         slower = known_load(fsync_factor=2)
         # The run is then twice as long, and the same term is won again, as after a restart.
@@ -266,7 +275,7 @@ class CommandTests(FileCase):
         for _ in range(9):
             slower.happen(length_ms=100)
         slower.send(2, "Raft.LeaderElected", {"shard": 7, "term": 2})
-        rows = self.printed_json("summary", "--file", self.path, "--file", self.saved(slower.file()))
+        rows = self.printed_json("--file", self.path, "summary", "--file", self.saved(slower.file()))
         by_name = {(row["figure"], row["node"]): (row["unit"], row["values"], row["ratio"]) for row in rows}
         self.assertEqual(by_name["fsync_p99", "db-1"], ("ms", [99, 198], 2))
         self.assertEqual(by_name["fsyncs", "db-1"], ("/s", [10, 5], 0.5))

@@ -143,10 +143,11 @@ def _with_options(command: Command, *, takes_files: bool) -> Command:
     def run_with_options(context: click.Context, /, **values: Any) -> Any:
         # ``store_options`` has put the values from before the command here.
         given = dict(context.obj or {})
-        for name in ("url", "token_file", "ca", "is_json", "files"):
-            value = values.pop(name, None)
-            if value not in (None, ()):
+        for name in ("url", "token_file", "ca", "is_json"):
+            value = values.pop(name)
+            if value is not None:
                 given[name] = value
+        given["files"] = (*given.get("files", ()), *values.pop("files", ()))
         options = CommonOptions(has_url="url" in given, **given)
         if options.files and not takes_files:
             raise click.UsageError(f"--file cannot be used with {context.info_name}")

@@ -11,6 +11,7 @@ from typing import Any
 import click
 import msgspec
 
+from vizd.cli.acting import check_texts
 from vizd.cli.options import CommonOptions, with_file_options
 from vizd.cli.output import Output, print_start_of_csv
 from vizd.cli.progress import progress_bar
@@ -40,6 +41,7 @@ def sql(options: CommonOptions, query: str | None, start: Time | None, end: Time
     """
     if options.is_json and is_csv:
         raise click.UsageError("--csv cannot be used with --json")
+    check_texts("QUERY", query or "")
     require_duckdb()
     output = Output(options.is_json)
     if query is None:

@@ -73,13 +73,22 @@ _QUERIES = [
     (
         [Figure("writes"), Figure("reads")],
         # Each replica applies each write, and only one serves a read. A watcher counts only the requests of clients.
-        """SELECT NULL, NULL,
-            coalesce(sum(writes), (SELECT sum(writes_succeeded) FROM events)),
-            coalesce(sum(reads), (SELECT sum(reads_succeeded) FROM events))
+        # A restarted replica applies its log again. Nodes that end in the last seconds have missed nothing.
+        """WITH counts AS (FROM events WHERE kind = 'Operations'),
+        interrupted AS (
+            SELECT node FROM gaps
+            WHERE reason = 'disconnected' AND epoch_ms(from_time) < (SELECT epoch_ms(max(time)) - 5000 FROM counts)
+        )
+        SELECT NULL, NULL,
+            coalesce(sum(writes), (SELECT nullif(sum(writes_succeeded), 0) FROM events)),
+            coalesce(sum(reads), (SELECT nullif(sum(reads_succeeded), 0) FROM events))
         FROM (
-            SELECT max(writes) AS writes, sum(reads) AS reads FROM (
-                SELECT shard, sum(writes_begun) AS writes, sum(reads_begun) AS reads FROM events
-                WHERE kind = 'Operations' GROUP BY shard, publisher
+            SELECT
+                coalesce(max(writes) FILTER (publisher NOT IN (FROM interrupted)), max(writes)) AS writes,
+                sum(reads) AS reads
+            FROM (
+                SELECT shard, publisher, sum(writes_begun) AS writes, sum(reads_begun) AS reads FROM counts
+                GROUP BY shard, publisher
             ) GROUP BY shard
         )""",
     ),
