@@ -93,6 +93,9 @@ class ReceiverTests(SynchronousTestCase):
         secrets = (url, "hooks.example.com/ab", "ana:pw@host", SECRET, SLACK.rpartition("/")[2], "0f" * 16, "a?key=b")
         for line, error in (
             *((f'"{name}" = {url}', "looks like a URL, a token") for name in secrets),
+            ('"Hook swordfish" = json://ana:swordfish@host', "a key of its URL"),
+            ('"Phone quiet-owl" = ntfy://quiet-owl?mode=cloud', "a key of its URL"),
+            (f'"Warning" = {url}', "its severity in quotes"),
             (f"Pager = {url}", "a name in double quotes"),
             (f'warn "Pager" = {url}', "no severity"),
             (f'" " = {url}', "an empty name"),

@@ -70,11 +70,29 @@ def _secret_in_name(line: Line) -> str | None:
     urls = unquote(" ".join(line.urls))
     repeats_key = any(word in urls for word in _SHORT_KEY.findall(line.name))
     has_token = _LONG_KEY.search(line.name) or contains_token(line.name)
-    if _PART_OF_URL.search(line.name) or has_token or repeats_key:
+    if _PART_OF_URL.search(line.name) or has_token or repeats_key or _repeats_secret_word(line.name, line.urls):
         return (
             "has a name that looks like a URL, a token or a key of its URL, and all viewers would see it; use words,"
             f" as in {_NAME_EXAMPLE}"
         )
+    return None
+
+
+def _repeats_secret_word(name: str, urls: Sequence[str]) -> bool:
+    """Return whether a name has a password, or a topic of the public ntfy server. These can be ordinary words."""
+    secrets = []
+    for plugin in map(load_plugin, urls):
+        if plugin is not None and plugin.password:
+            secrets.append(unquote(plugin.password))
+        if getattr(plugin, "mode", None) == "cloud":
+            secrets += getattr(plugin, "topics", ())
+    return any(re.search(rf"(?<!\w){re.escape(secret)}(?!\w)", name) for secret in secrets)
+
+
+def _severity_in_name(line: Line) -> str | None:
+    """The line would get the default severity, and miss the messages that it was meant for."""
+    if line.tag is None and line.name is not None and line.name.lower() in SEVERITIES:
+        return f"has its severity in quotes, where it would be a name; write it as in {_NAME_EXAMPLE}"
     return None
 
 
@@ -184,6 +202,7 @@ _Check = Callable[[Line], str | None]
 _ERRORS: Sequence[_Check] = (
     _unknown_tag,
     _secret_in_name,
+    _severity_in_name,
     _unusable_name,
     _name_without_url,
     _misplaced_name,
