@@ -29,6 +29,7 @@ from vizd.web.endpoints.ok_to_stop import MAX_WAITING
 IN_USE = [0, 1, 17, 300, 511, 894, 1_023]
 SSH = """
 ssh() {
+    touch "$1.stopped"
     kill "$(cat "$1.pid")"
     while [ -e "/proc/$(cat "$1.pid")/fd/0" ]; do sleep 0.1; done
     if grep -q "$1" leader; then
@@ -99,7 +100,9 @@ class RecipeTests(NodesCase):
         )
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual([process.wait() for process in first_processes], [-signal.SIGTERM] * 3)
-        self.assertRegex(done.stderr, r"NO: db-1 has worked on shards .* for less than 10 s. Ask again in 10 s.")
+        for restarted, following in (("db-1", "db-2"), ("db-2", "db-3")):
+            last_read_s = (self.place / f"{restarted}.reads").stat().st_mtime
+            self.assertGreaterEqual((self.place / f"{following}.stopped").stat().st_mtime - last_read_s, 10)
         self.assertNotIn("somebody may be about to stop", done.stdout)
         for name in self.http_ports:
             self.assertEqual(sorted(shard for shard, _ in self.reads(name)), IN_USE)
