@@ -23,11 +23,14 @@ PATIENCE_S = 300
 LINE = ["vizd", "Live", "view", "into", "a", "running", "NoriKV", "cluster."]
 """The plugin in the output of ``twistd --help``."""
 IMPORT_ALL = """
-import importlib, pkgutil, twisted.internet.reactor, twisted.plugins, vizd
+import importlib, pkgutil, sys, twisted.internet.reactor, twisted.plugins, vizd
 names = [each.name for each in pkgutil.walk_packages(vizd.__path__, "vizd.") if not each.name.endswith("__main__")]
-for name in names: importlib.import_module(name)
+for name in names:
+    if name not in sys.argv: importlib.import_module(name)
 print(vizd.__version__, "vizd.wire.vizd_pb2" in names, twisted.__file__, twisted.plugins.__file__)
 """
+SQL_MODULES = ["vizd.cli.workbench.database", "vizd.cli.workbench.figures"]
+"""Only these need the extra ``sql``."""
 SCRATCH = tempfile.TemporaryDirectory(prefix="vizd-packaging-")
 """Removed when the process ends."""
 
@@ -94,9 +97,13 @@ class PackageTests(TestCase):
         self.check_sdist(sdist)
         self.check_wheel(built_after_an_update())
         run(UV, "venv", "--quiet", "--python", sys.executable, self.directory)
-        for what in ([wheel], ["--no-deps", sdist], ["--no-deps", "--editable", copy()]):
+        for what, unusable_modules in (
+            ([wheel], SQL_MODULES),
+            ([f"{sdist}[sql]"], []),
+            (["--no-deps", "--editable", copy()], []),
+        ):
             run(UV, "pip", "install", "--quiet", "--reinstall-package", "norikv-vizd", "--python", self.python, *what)
-            self.check_installation()
+            self.check_installation(unusable_modules)
         run(UV, "pip", "uninstall", "--quiet", "--python", self.python, "norikv-vizd")
         self.assertFalse(self.twistd_lists_it(), "the plugin has been removed")
 
@@ -121,11 +128,11 @@ class PackageTests(TestCase):
         self.assertEqual([name for name in names if name.startswith("tests/")], [])
         self.assertEqual([name for name in names if "__pycache__" in name or name.endswith("dropin.cache")], [])
 
-    def check_installation(self) -> None:
-        """``twistd`` lists the plugin, all modules can be imported, and ``twisted`` is the installed package."""
+    def check_installation(self, unusable_modules: list[str]) -> None:
+        """``twistd`` lists the plugin, all other modules can be imported, and ``twisted`` is the installed package."""
         self.assertTrue(self.twistd_lists_it())
         self.assertIn("--buffer-minutes", run(self.directory / "bin" / "vizd", "--help"))
-        version, has_messages, *paths = run(self.python, "-c", IMPORT_ALL).split()
+        version, has_messages, *paths = run(self.python, "-c", IMPORT_ALL, *unusable_modules).split()
         self.assertEqual((version, has_messages), (__version__, "True"))
         for path in paths:
             self.assertTrue(Path(path).resolve().is_relative_to(self.directory.resolve()), path)
