@@ -18,5 +18,6 @@ def incident(**fields: Any) -> Incident:
         "cause": "node-dead", "open": True, "from_ms": START_MS, "to_ms": None, "steps": [step("Node 2 stopped.")],
         "effects": [], "changes": [], "findings": [], "nodes": [2], "shards": [3], "sides": [], "omitted": {},
         "part_of": None, "impact": None, "advice": [], "archived": False, "acknowledgement": None, "actions": [],
+        "worsened_ms": None,
     }  # fmt: skip
     return cast(Incident, defaults | fields)
