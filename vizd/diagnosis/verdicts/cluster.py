@@ -181,6 +181,8 @@ class Cluster:
             self.shards.events.process_raft_event(event)
         elif type_name == "Shard":
             self.shards.events.process_move(event)
+            if event.facet.kind in _KINDS_OF_SPANS and not event.is_from_replaced_process:
+                self.spans.process_event(event)
         # The other events say what a process does now, which is no longer true of a replaced one.
         elif event.is_from_replaced_process:
             return
