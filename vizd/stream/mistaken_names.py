@@ -16,8 +16,9 @@ MAX_UNKNOWN_NAMES = 32
 REQUEST_NAMES = frozenset({
     "after", "archived_node", "archived_severity", "archived_text", "around", "at", "catch_up", "findings", "format",
     "from", "from_ms", "incident", "incidents", "interval_ms", "json", "kinds", "last", "limit", "max_archived",
-    "max_kbps", "max_lag_ms", "metric", "midnight", "nodes", "open", "part", "paused", "position", "provisional",
-    "shard", "shards", "speed", "state", "step_ms", "to", "to_ms", "types", "zone",
+    "max_kbps", "max_lag_ms", "metric", "midnight", "node", "nodes", "open", "part", "paused", "position",
+    "provisional", "replaces", "severity", "shard", "shards", "speed", "state", "step_ms", "to", "to_ms", "types",
+    "zone",
 })  # fmt: skip
 """The names that any path or message takes. A test compares them with the declarations."""
 
