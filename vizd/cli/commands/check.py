@@ -40,6 +40,15 @@ def _check_rules(_context: click.Context, _option: click.Parameter, names: tuple
     return names
 
 
+def _absences_among(names: tuple[str, ...]) -> list[str]:
+    """Return the names of those rules whose problems are nodes that are away."""
+    if not names:
+        return []
+    from vizd.diagnosis.findings.rules import RULES  # As in ``_check_rules``.
+
+    return [rule.name for rule in RULES if rule.name in names and rule.traits.is_of_missing_node]
+
+
 @click.command()
 @with_span_options
 @click.option(
@@ -72,7 +81,7 @@ def check(
     The exit status is 0 if it has passed, 1 if an incident has reached --fail-on, and 3 if that is not known. Check
     before you stop the nodes, because their end looks like a crash.
     """
-    criteria = Criteria(fail_on, allow, expect_nodes, ignore_shutdown)
+    criteria = Criteria(fail_on, allow, _absences_among(allow), expect_nodes, ignore_shutdown)
     try:
         result = run_to_end(_check_run(options, start, end, criteria), error_status=_Result.UNKNOWN.value)
     except Exception:

@@ -35,10 +35,14 @@ _Status = Mapping[str, Any]
 
 
 class Criteria(NamedTuple):
-    """The options of ``vizctl check``."""
+    """The options of ``vizctl check``.
+
+    :ivar allowed_absences: those of the allowed causes that mean that a node is away.
+    """
 
     fail_on: str = "warning"
     allowed_causes: Collection[str] = ()
+    allowed_absences: Collection[str] = ()
     expected_nodes: int = 1
     ignores_shutdown: bool = False
 
@@ -225,8 +229,9 @@ async def _event_counts(api: Api, end_ms: int) -> dict[int, int]:
 
 def _doubts_at_end(statuses: Sequence[_Status], tolerated: Sequence[Incident], criteria: Criteria) -> list[str]:
     """Return which nodes or shards do not work at the end. They may get an incident that fails the run."""
-    excusing_causes = _causes_of_absence(criteria.allowed_causes)
-    excused = _nodes_with_problems([incident for incident in tolerated if incident["cause"] in excusing_causes])
+    # A slow disk, for example, does not excuse the death of its node.
+    absences = [incident for incident in tolerated if incident["cause"] in criteria.allowed_absences]
+    excused = _nodes_with_problems(absences)
     nodes = {status["node"]: status for status in statuses if "node" in status}
     absent = [status["label"] for node, status in nodes.items() if _is_absent(status) and node not in excused]
     stopped_count = sum(status.get("writes") == "no" or status.get("at_risk", False) for status in statuses)
@@ -250,15 +255,6 @@ def _is_absent(status: _Status) -> bool:
     # Swim vouches for a node that does not publish.
     is_vouched = status["stream"] == "none" and status["state"] == "alive"
     return status["stream"] != "talking" and status["verdict"] != "left" and not is_vouched
-
-
-def _causes_of_absence(causes: Collection[str]) -> set[str]:
-    """Return those that mean that a node is away. A slow disk, for example, does not excuse the death of its node."""
-    if not causes:
-        return set()
-    from vizd.diagnosis.findings.rules import RULES  # Imported here because it loads the daemon's code, which is slow.
-
-    return {rule.name for rule in RULES if rule.name in causes and rule.traits.is_of_missing_node}
 
 
 def _nodes_with_problems(incidents: Sequence[Incident]) -> set[int]:
