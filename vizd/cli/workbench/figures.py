@@ -1,8 +1,8 @@
 """The figures of ``vizctl summary``, as queries over the tables of one run."""
 
-from collections import Counter
 from typing import NamedTuple
 
+from vizd.cli.lookup import distinct_labels
 from vizd.cli.workbench.database import open_database
 from vizd.cli.workbench.run import Run
 
@@ -104,9 +104,7 @@ LENGTH = Figure("length", "s", is_total=False)
 
 async def figures_of(run: Run) -> list[dict[Figure, float | None]]:
     """Return the values of a run in groups, which are the same for each run. ``None`` means that none was reported."""
-    names = run.names()
-    name_counts = Counter(names.values())
-    labels = {node: name if name and name_counts[name] == 1 else f"{name}#{node}" for node, name in names.items()}
+    labels = distinct_labels(run.names(), labels={})
     with open_database() as database:
         await database.add(run)
         groups: list[dict[Figure, float | None]] = [{LENGTH: run.active_ms / 1_000}]
