@@ -80,14 +80,14 @@ async def judge(api: Api, from_ms: int | None, to_ms: int | None, criteria: Crit
     start_ms = min(from_ms or 0, end_ms)
 
     file = (await api.stats()).get("file")
-    doubts = await _missing_data(api, start_ms, end_ms)
+    coverage = await api.coverage(from_ms=start_ms, to_ms=end_ms)
+    doubts = await _missing_data(api, coverage, start_ms, end_ms)
     if file and not file["exact"]:
         doubts.append("The file has no verdicts of its daemon. They are inferred from its events.")
     if file and file["damage"]:
         doubts.append("The file is damaged or cut off.")
     if to_ms is not None and to_ms > now_ms + _MARK_DELAY_MS and shutdown_ms is None:
         doubts.append(f"Nothing is known after {time_text(now_ms)}, which is before --to.")
-    coverage = await api.coverage(from_ms=start_ms, to_ms=end_ms)
     node_count = sum(node["received"] > 0 for node in coverage["nodes"]) if start_ms < end_ms else 0
     if node_count == 0:
         doubts.append("No node has sent events in this time.")
@@ -145,7 +145,7 @@ def _unknown_impacts(tolerated: Sequence[Incident]) -> Iterator[str]:
 # What the daemon has not seen.
 
 
-async def _missing_data(api: Api, from_ms: int, to_ms: int) -> list[str]:
+async def _missing_data(api: Api, coverage: Mapping[str, Any], from_ms: int, to_ms: int) -> list[str]:
     """Return the doubts about a range: gaps, lost events, and what the daemon has deleted because of a limit."""
     *items, totals = await read_gaps_and_totals(api, from_ms, to_ms)
     doubts = []
@@ -157,7 +157,6 @@ async def _missing_data(api: Api, from_ms: int, to_ms: int) -> list[str]:
             doubts.append(with_span("Events are missing", gap["from_ms"], gap["to_ms"]) + f" ({gap['reason']}).")
     if "unrecorded" in totals:
         doubts.append(_sentence(unrecorded_text(totals["unrecorded"])))
-    coverage = await api.coverage(from_ms=from_ms, to_ms=to_ms)
     names = {node["node"]: node["name"] for node in coverage["nodes"]}
     if "lost" in totals:
         doubts.append(_sentence(lost_text(totals["lost"], lambda node: names.get(node) or f"node {node}")))
