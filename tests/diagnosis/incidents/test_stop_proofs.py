@@ -144,13 +144,18 @@ class PublishingTests(AskingTests):
         cluster.send(*(cluster.applied(node, 1) for node in (3, 4, 5)))
         self.assertEqual((self.ask(1)["answer"], self.ask(1)["unchecked"]), ("yes", 1))
 
-    def test_a_daemon_that_has_missed_the_writes_of_a_running_replica_asks_for_none(self) -> None:
+    def restart_daemon_without_its_log(self) -> None:
+        """The nodes return, and restate their elections."""
         cluster = self.cluster
         cluster.restart_daemon(has_log=False)
         for node in cluster.nodes:
             cluster.resume(node)
         cluster.open_shards(1, 2, 3)
         cluster.send(*(cluster.election(1, shard, 1, age_ms=5_000) for shard in cluster.shards))
+
+    def test_a_daemon_that_has_missed_the_writes_of_a_running_replica_asks_for_none(self) -> None:
+        cluster = self.cluster
+        self.restart_daemon_without_its_log()
         cluster.wait(5)
         self.restart(3)
         cluster.open_shards(3)
@@ -160,11 +165,7 @@ class PublishingTests(AskingTests):
 
     def test_it_asks_for_those_that_the_leader_has_made_since(self) -> None:
         cluster = self.cluster
-        cluster.restart_daemon(has_log=False)
-        for node in cluster.nodes:
-            cluster.resume(node)
-        cluster.open_shards(1, 2, 3)
-        cluster.send(*(cluster.election(1, shard, 1, age_ms=5_000) for shard in cluster.shards))
+        self.restart_daemon_without_its_log()
         cluster.apply(30, 1, 2)
         self.assertIn("Node 3 has stored no write", self.ask(2)["reason"])
 
