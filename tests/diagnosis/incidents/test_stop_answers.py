@@ -16,6 +16,7 @@ from tests.support.stories.draw import draw_story
 from tests.support.stories.rolling_restart import DOWN_S, harmful_restarts, play_with_restarts
 from tests.support.stories.story import Fault, Kind, Span, Story
 from vizd.diagnosis.incidents.stop_answers import StopAnswers
+from vizd.diagnosis.verdicts.stops.open_shards import open_on
 from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.requests import BeginSilence
 from vizd.messages.stops import OkToStop
@@ -185,6 +186,16 @@ class ScriptedStopTests(ScriptedTests):
         self.assertEqual((answer["answer"], answer["shards"]), ("no", [1, 2]))
         self.assertIn('Run "vizctl open-shards" for node 3', advice_of(answer))
         self.assertEqual(self.answers().about({3})["answer"], "yes")
+
+    def test_a_shard_that_a_process_reports_only_in_its_first_window_is_open_at_each_instant_of_a_second(self) -> None:
+        cluster = self.cluster
+        for _ in range(20):
+            cluster.close(3)
+            cluster._incarnations[3] += 1
+            report = cluster.event("Lsm.WritePressureUpdate", 3, owner=1, node=3)
+            cluster.send(report, marks=[cluster.mark(3, connected=True)])
+            self.assertEqual(open_on(cluster.folds.cluster, 3), {1}, cluster.now_ms)
+            cluster.wait(0.95)
 
     def test_a_process_that_has_waited_for_the_number_of_a_node_is_no_replica(self) -> None:
         twin = PublisherId(3, "other", incarnation=77)

@@ -119,9 +119,17 @@ class ShardEvents:
             replica.first_s = second
             replica.counts_writes = False
             self._store.to_judge.add(number)
-        replica.seen_s = second
+        self._note_report(replica, node)
         if is_fsync and replica.fsync_s != second:
             self._fsyncs.process_fsync(number, shard, node)
+
+    def _note_report(self, replica: ReplicaEvidence, node: int) -> None:
+        """Record that the newest process of a node has the shard of this replica open."""
+        # A process is dated by the end of its first window, which can be in the next second. A report of that window
+        # must not look like one of the previous process: it can be the only one.
+        member = self._members.evidence.get(node)
+        connected_s = member.process_ms // 1_000 if member else 0
+        replica.seen_s = max(self._time.second, connected_s)
 
     def _open_replica(self, number: int, shard: Shard, node: int) -> ReplicaEvidence | None:
         """Return the replica that an event is from; ``None`` if the group has no place for it.
@@ -325,4 +333,4 @@ class ShardEvents:
                 replica = shard.group.replicas.get(node)
                 if replica is not None and members.has_open(node, replica.seen_s):
                     shard.seen_s = self._time.second
-                    replica.seen_s = self._time.second
+                    self._note_report(replica, node)
