@@ -15,6 +15,7 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 
 import vizd
+from vizd.diagnosis.verdicts.pause import Pause
 
 ROOT = Path(vizd.__file__).parent
 
@@ -281,6 +282,16 @@ class ImportGraph(TestCase):
     def test_only_the_websocket_module_imports_autobahn(self) -> None:
         users = {name_of(path) for path in modules() if any(is_within(name, "autobahn") for name in imports(path))}
         self.assertLessEqual(users, {"vizd.web.websocket.protocol"})
+
+    def test_only_the_owners_of_the_daemons_pause_read_its_times(self) -> None:
+        def reads_times(path: Path) -> bool:
+            attributes = {node.attr for node in ast.walk(tree_of(path)) if isinstance(node, ast.Attribute)}
+            return not attributes.isdisjoint(Pause._fields)
+
+        # One stores the times, one answers questions, and one replays the buffered events of that time.
+        owners = {"verdicts.event", "verdicts.pause", "incidents.tracking.downtime"}
+        readers = {name_of(path).removeprefix("vizd.diagnosis.") for path in modules() if reads_times(path)}
+        self.assertEqual(readers, owners)
 
     def test_pure_packages_import_no_clocks_threads_or_sockets(self) -> None:
         for package in PURE:

@@ -64,16 +64,14 @@ class Availability:
 
     def _add_downtime(self, impact: Impact) -> None:
         """Record the outages whose start or end buffered events have dated into the last pause of the daemon."""
-        paused_ms = self._time.paused_ms
-        listening_ms = self._time.listening_ms
+        pause = self._time.pause
         state = _outage_state(impact)
-        for from_ms, to_ms in impact.outages if paused_ms else ():
-            has_begun_in_pause = paused_ms < from_ms < listening_ms
-            has_ended_in_pause = to_ms is not None and paused_ms < to_ms < listening_ms
+        for from_ms, to_ms in impact.outages:
+            has_ended_in_pause = to_ms is not None and pause.is_inside(to_ms)
             if has_ended_in_pause:
-                self._take_back_outage(listening_ms)
-            if (has_begun_in_pause or has_ended_in_pause) and not impact.is_upper_limit:
-                self.record.add(Period(max(from_ms, paused_ms), min(to_ms or listening_ms, listening_ms), state))
+                self._take_back_outage(pause.observed_from_ms(from_ms))
+            if (pause.is_inside(from_ms) or has_ended_in_pause) and not impact.is_upper_limit:
+                self.record.add(Period(*pause.part_of(from_ms, to_ms), state))
 
     def _take_back_outage(self, from_ms: int) -> None:
         """Count the outage with which the record resumes as unknown: the verdicts were still those before the pause."""

@@ -407,9 +407,8 @@ class Cases:
         if case.is_paused:
             return
         if case.lapses_ms is not None:
-            time = self._cluster.time
             # A frozen daemon keeps its streams, and reads their reports only after it has continued.
-            was_due_in_pause = time.paused_ms < case.lapses_ms <= time.listening_ms
+            was_due_in_pause = self._cluster.time.pause.has_missed(case.lapses_ms)
             if was_due_in_pause and case.finding is not None and "node" in case.subject:
                 self._renew(case, now_ms)
             if now_ms >= case.lapses_ms:
@@ -442,11 +441,11 @@ class Cases:
     def _open_if_due(self, case: Case, now_ms: int) -> None:
         """Open the finding of a case if its condition has held for long enough, or else schedule a check."""
         # Time in which the daemon did not run does not show that the condition held.
-        listening_ms = self._cluster.time.listening_ms
-        if self._opens_after_ms and case.since_ms < listening_ms:
-            case.since_ms = listening_ms
+        pause = self._cluster.time.pause
+        if self._opens_after_ms and pause.ends_after(case.since_ms):
+            case.since_ms = pause.observed_from_ms(case.since_ms)
             if case.recurrence is not None:
-                began_ms = max(case.recurrence.began_ms, listening_ms)
+                began_ms = pause.observed_from_ms(case.recurrence.began_ms)
                 case.recurrence = Recurrence(began_ms, returns=case.recurrence.returns)
         if case.recurrence is None:
             opens_ms = case.since_ms + self._opens_after_ms

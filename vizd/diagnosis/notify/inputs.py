@@ -8,6 +8,7 @@ from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.basis import Basis
 from vizd.diagnosis.notify.stake import level_of
+from vizd.diagnosis.verdicts.pause import NO_PAUSE, Pause
 from vizd.state.silences import Silence
 
 __all__ = ["Settings", "Situation"]
@@ -51,7 +52,7 @@ class Situation:
     :ivar failing_nodes: the nodes on which writes fail, whichever shards these are for.
     :ivar log_ms: the time of the log; 0 if it is not known.
     :ivar log_seq: the newest window of the log that the daemon has read.
-    :ivar pause_ms: when the daemon's last pause began and ended, by the time of the log.
+    :ivar pause: the daemon's last pause, by the time of the log.
     :ivar has_just_resumed: the daemon has started so recently that nodes may not have reconnected yet.
     :ivar silences: those that ``silenced`` is made from.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
@@ -67,7 +68,7 @@ class Situation:
     failing_nodes: frozenset[int] = frozenset()
     log_ms: int = 0
     log_seq: int = 0
-    pause_ms: tuple[int, int] = (0, 0)
+    pause: Pause = NO_PAUSE
     has_just_resumed: bool = False
     silenced: Silenced = field(default_factory=Silenced)
     silences: Sequence[Silence] = ()

@@ -358,7 +358,7 @@ class Schedule:
                 silenced=situation.silenced,
                 count_unrecovered=situation.count_unrecovered,
                 may_be_better=may_be_better,
-                pause_ms=situation.pause_ms,
+                pause=situation.pause,
                 others=all_known,
             )
             notice.follow(incident, previous_s, circumstances)

@@ -71,7 +71,7 @@ class LogSource:
             log_seq=cluster.time.position.seq,
             silenced=Silenced.by(silences),
             silences=silences,
-            pause_ms=(cluster.time.paused_ms, cluster.time.listening_ms),
+            pause=cluster.time.pause,
             has_just_resumed=cluster.has_just_resumed,
             caveat=caveat,
             # The next outage can begin some seconds before its incident does.
@@ -148,6 +148,6 @@ def _current_silences(folds: ReportedFolds, staleness: Staleness | None) -> Sequ
         return silences.holding_at(time.now_ms + staleness.duration_ms)
     if folds.cluster.has_just_resumed:
         # Work that has ended while no daemon ran looks unfinished until its nodes have reconnected.
-        missed = [silence for silence in silences.ended if time.paused_ms < silence.end_ms <= time.listening_ms]
+        missed = [silence for silence in silences.ended if time.pause.has_missed(silence.end_ms)]
         return [*silences.current, *missed]
     return silences.current

@@ -12,7 +12,7 @@ from vizd.diagnosis.verdicts.event import Event, LogTime, group_by_mark, read_ev
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.daemon_load import update_load
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, Member
+from vizd.diagnosis.verdicts.nodes.node_evidence import Member
 from vizd.diagnosis.verdicts.nodes.node_timeouts import NodeTimeouts
 from vizd.diagnosis.verdicts.nodes.stream_marks import ProcessChange, StreamMarks
 from vizd.diagnosis.verdicts.nodes.swim_events import SwimEvents
@@ -305,7 +305,7 @@ class Cluster:
     @property
     def has_just_resumed(self) -> bool:
         """Whether the daemon's last pause is so recent that a node that runs may not have reconnected yet."""
-        return self.time.listening_ms > 0 and self.time.now_ms - self.time.listening_ms < RECONNECT_MS
+        return self.time.now_ms < self.time.pause.reconnected_ms
 
     def has_all_events(self, nodes: Iterable[int], from_ms: int) -> bool:
         """Return whether no events of these nodes are known to be missing since ``from_ms``."""

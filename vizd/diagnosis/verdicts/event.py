@@ -10,21 +10,18 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from vizd.diagnosis.verdicts.pause import MIN_PAUSE_MS, Pause
 from vizd.diagnosis.verdicts.storage.span import Engine, subject_of
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import START, Position, Window
 from vizd.events.facet import Facet
 
-__all__ = ["COUNTED_MS", "NEVER_MS", "READING_MS", "Event", "LogTime", "group_by_mark", "read_event"]
+__all__ = ["COUNTED_MS", "NEVER_MS", "Event", "LogTime", "group_by_mark", "read_event"]
 
 NEVER_MS = 2**63
 """Later than every time of the log."""
 COUNTED_MS = 1_000
 """An engine reports its counters at this interval, so a report can have writes that are this much older."""
-READING_MS = 2_000
-"""A daemon that was frozen reads what has waited in its connections within this time."""
-_PAUSE_MS = 5_000
-"""A running daemon makes a window in each second. If two windows are further apart than this, it did not run."""
 _decode = msgspec.json.Decoder().decode
 
 
@@ -36,10 +33,9 @@ class LogTime(msgspec.Struct, array_like=True):
     :ivar position: the position after the current window.
     :ivar second: the second of Unix time in which the current window starts.
     :ivar previous_second: the second in which the previous window started.
-    :ivar listening_ms: when the daemon's last pause ended; 0 if it had none. Earlier time is no evidence about nodes.
     :ivar late_ms: how late the daemon reads the messages of most nodes; 0 if it is in time.
     :ivar overload: above 0 while the daemon makes nodes wait, and briefly after it has done so for several seconds.
-    :ivar paused_ms: when the daemon's last pause began; 0 if it had none.
+    :ivar pause_from_ms, pause_to_ms: the stored form of ``pause``.
     """
 
     now_ms: int = 0
@@ -47,10 +43,10 @@ class LogTime(msgspec.Struct, array_like=True):
     position: Position = START
     second: int = 0
     previous_second: int = 0
-    listening_ms: int = 0
+    pause_to_ms: int = 0
     late_ms: int = 0
     overload: int = 0
-    paused_ms: int = 0
+    pause_from_ms: int = 0
 
     @property
     def is_new_second(self) -> bool:
@@ -58,15 +54,20 @@ class LogTime(msgspec.Struct, array_like=True):
         return self.second != self.previous_second
 
     @property
+    def pause(self) -> Pause:
+        """The daemon's last pause."""
+        return Pause(self.pause_from_ms, self.pause_to_ms)
+
+    @property
     def may_be_from_ms(self) -> int:
-        """The earliest time of what the current window shows. Just after a pause, that is the start of the pause."""
-        return self.paused_ms if self.now_ms - self.listening_ms <= READING_MS else self.now_ms
+        """The earliest time of what the current window shows."""
+        return self.pause.may_be_from_ms(self.now_ms)
 
     def advance(self, window: Window) -> None:
         """Move the time on to the next window."""
-        if self.now_ms and window.end_ms - self.now_ms > _PAUSE_MS:
-            self.paused_ms = self.now_ms
-            self.listening_ms = window.end_ms
+        if self.now_ms and window.end_ms - self.now_ms > MIN_PAUSE_MS:
+            self.pause_from_ms = self.now_ms
+            self.pause_to_ms = window.end_ms
         # The clock of a daemon can be set back, but the time of the log never decreases.
         self.now_ms = max(self.now_ms, window.end_ms)
         self.window_start_ms = window.start_ms

@@ -95,7 +95,7 @@ class CutoverWithoutSnapshot(Rule):
         """Return whether an event is from a pause of the daemon, or of its node. A clock that is behind is neither."""
         time = self.cluster.time
         age_ms = time.now_ms - event_time_ms(event, self.cluster.members, time.now_ms)
-        return event.ts < time.listening_ms or age_ms > _LATE_MS
+        return time.pause.ends_after(event.ts) or age_ms > _LATE_MS
 
     def _record_step(self, event: Event) -> None:
         """Record a step before the cutover. A plan starts a new move."""
@@ -151,7 +151,8 @@ class CutoverWithoutSnapshot(Rule):
 
     def _may_lack_steps(self, move: _Move, shard: int | None) -> bool:
         """Return whether a node may have ended with steps in its buffer, which it kept during a daemon's pause."""
-        return move.since_ms < self.cluster.time.listening_ms and self._has_one_ended(self._senders(move, shard), move)
+        is_from_before_pause = self.cluster.time.pause.ends_after(move.since_ms)
+        return is_from_before_pause and self._has_one_ended(self._senders(move, shard), move)
 
     def _has_one_ended(self, nodes: set[int], move: _Move) -> bool:
         """Return whether one of some nodes has gone away or restarted since the start of a move."""

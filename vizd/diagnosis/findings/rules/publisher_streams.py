@@ -164,7 +164,7 @@ class NodeMissing(Rule):
         # Of a node that has never connected, ``away_ms`` is the time of a report, which can be of any age.
         began_ms = member.away_ms if member.stream in _NO_STREAM else None
         remaining_ms, as_of_ms = self._waits_ms.get(node) or (whole_ms, began_ms or time.now_ms)
-        remaining_ms -= time.now_ms - max(as_of_ms, time.listening_ms)
+        remaining_ms -= time.now_ms - time.pause.observed_from_ms(as_of_ms)
         # An absence that has paged stays critical. Otherwise it would end, and page again.
         has_paged = self.cases.is_problem({"node": node})
         # A node that has never connected can recover without sending data.

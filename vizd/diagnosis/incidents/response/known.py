@@ -29,7 +29,7 @@ from vizd.diagnosis.incidents.response.faults import (
 from vizd.diagnosis.incidents.response.known_outage import KnownOutage, outage_size
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
+from vizd.diagnosis.verdicts.pause import NO_PAUSE, RECONNECT_MS, Pause
 
 __all__ = ["MAX_HOLD_MS", "Circumstances", "Known"]
 
@@ -65,7 +65,7 @@ class Circumstances(NamedTuple):
     :ivar now_ms: the time of the log.
     :ivar count_unrecovered: returns how many of some shards are not known to take writes.
     :ivar may_be_better: the shards that the incident does not count are known to take writes.
-    :ivar pause_ms: when the daemon's last pause began and ended.
+    :ivar pause: the daemon's last pause.
     :ivar others: what the same people know of all open incidents.
     """
 
@@ -73,7 +73,7 @@ class Circumstances(NamedTuple):
     silenced: Silenced = Silenced()
     count_unrecovered: Callable[[Collection[int]], int] = lambda shards: 0
     may_be_better: bool = True
-    pause_ms: tuple[int, int] = (0, 0)
+    pause: Pause = NO_PAUSE
     others: Sequence[Known] = ()
 
     def is_known_elsewhere(self, fault: Fault) -> bool:
@@ -258,15 +258,13 @@ class Known(msgspec.Struct):
         """Remove the faults of nodes that have been over for long enough, and note the end of the others."""
         looping_nodes = incident.headline.looping_nodes
         now_ms = circumstances.now_ms
-        paused_ms, resumed_ms = circumstances.pause_ms
-        # A fault that seems to end when the daemon stops may have lasted until its start.
-        ends_ms = {
-            fault: resumed_ms if paused_ms - _STOP_MS <= at_ms < resumed_ms else at_ms for fault, at_ms in self.ends_ms
-        }
+        pause = circumstances.pause
+        ends_ms = {fault: pause.may_have_lasted_ms(at_ms, _STOP_MS) for fault, at_ms in self.ends_ms}
         for fault, at_ms in ends_ms.items():
             same_fault_ms = _BACK_FROM_LOOP_MS if fault.node in looping_nodes else _BACK_MS
             # The node may only have been the last to reconnect. Its real death must not count as known.
-            if fault.kind == AWAY and 0 < resumed_ms <= self.news_ms <= at_ms <= resumed_ms + RECONNECT_MS:
+            was_reconnecting = not pause.ends_after(self.news_ms) and self.news_ms <= at_ms <= pause.reconnected_ms
+            if fault.kind == AWAY and was_reconnecting:
                 same_fault_ms = 0
             if now_ms - at_ms >= (_BACK_FROM_LOW_SPACE_MS if fault.kind == LOW_SPACE else same_fault_ms):
                 self.faults -= {fault}
@@ -313,9 +311,8 @@ class Known(msgspec.Struct):
     # Shards.
 
     def _forget_working_shards(self, incident: Incident, circumstances: Circumstances) -> None:
-        _, resumed_ms = circumstances.pause_ms
         # If all problems are over, a later stop is a new one even for a shard that was never seen to work.
-        is_over = incident.headline.ended_ms is not None and circumstances.now_ms - resumed_ms >= RECONNECT_MS
+        is_over = incident.headline.ended_ms is not None and circumstances.now_ms >= circumstances.pause.reconnected_ms
         self.outage.forget_working(
             incident, circumstances.now_ms, lambda shard: not is_over and circumstances.count_unrecovered((shard,)) > 0
         )
@@ -351,8 +348,7 @@ class Known(msgspec.Struct):
         is_new_outage = outage.has_paused and outage.has_long_stop(further.values(), now_ms)
         may_spread = has_new_cause or is_new_outage or not outage.has_spread
         # A shard that kept stopping is worse off if it now stays stopped. A start of the daemon dates stops anew.
-        _, resumed_ms = circumstances.pause_ms
-        known_until_ms = max(self.page_ms, resumed_ms + 2 * RECONNECT_MS)
+        known_until_ms = max(self.page_ms, circumstances.pause.reconnected_ms + RECONNECT_MS)
         # But behind a bad link that gossip hides, long stops and short ones alternate all the time.
         is_only_gossip = bool(incident.headline.disputed_nodes) and present.starts_ms.keys() <= _gossip_of(incident)
         recurring = set() if is_only_gossip else set(incident.headline.recurring_shards)

@@ -131,10 +131,10 @@ class ResponseTracker:
         count_unrecovered = self._cluster.statuses.count_unrecovered
         shards = {*incident.shards, *known.outage.shards} if known.outage.size else ()
         may_be_better = count_unrecovered(shards) <= outage_size(incident)
-        pause_ms = (self._time.paused_ms, self._time.listening_ms)
+        pause = self._time.pause
         # What another incident has paged does not page again, and so ends no acknowledgement either.
         all_known = [each.response.known for each in self._groups.records.values()]
-        circumstances = Circumstances(now_ms, self._silenced, count_unrecovered, may_be_better, pause_ms, all_known)
+        circumstances = Circumstances(now_ms, self._silenced, count_unrecovered, may_be_better, pause, all_known)
         # The keyframe of an older daemon has an acknowledgement without its faults. It covers the present ones.
         is_followed = known.severity is not None
         news = known.follow(incident, circumstances)

@@ -45,7 +45,7 @@ def has_new_risks(cluster: Cluster) -> bool:
 
 def _at_risk_since_ms(cluster: Cluster, shard: int) -> int:
     # While the daemon did not run, each shard had a doubt of its own.
-    return max(cluster.shards.evidence[shard].trouble_ms or 0, cluster.time.listening_ms)
+    return cluster.time.pause.observed_from_ms(cluster.shards.evidence[shard].trouble_ms or 0)
 
 
 def risk_clause(statuses: Statuses, at_risk: Collection[int], fill_in: Callable[[str, int], str] = shard_count) -> str:

@@ -26,7 +26,6 @@ from vizd.diagnosis.incidents.tracking.handovers import Handover, Handovers
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
 from vizd.diagnosis.verdicts.nodes.partitions import Link
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.diagnosis.verdicts.status import (
@@ -325,7 +324,7 @@ class Absences:
             is_late = time.now_ms - report.since_ms > _LATE_MS
             return is_late and is_mutual and report.since_ms >= absence.since_ms
         # A pause of the daemon hides that the node has sent no data.
-        was_observed = absence.since_ms > time.listening_ms + RECONNECT_MS
+        was_observed = absence.since_ms > time.pause.reconnected_ms
         return was_observed or is_mutual or absence.has_own_reports
 
 

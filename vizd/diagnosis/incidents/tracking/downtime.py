@@ -15,9 +15,9 @@ from vizd.diagnosis.incidents.tracking.absence import BACK, NEW_PROCESS, Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS, READING_MS, Event
+from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS, Event
 from vizd.diagnosis.verdicts.event_time import event_time_ms
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS
+from vizd.diagnosis.verdicts.pause import READING_MS, RECONNECT_MS
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED, SILENT
@@ -76,8 +76,8 @@ class Downtime:
     def fold(self) -> None:
         """Process the current window."""
         time = self._cluster.time
-        if time.paused_ms and time.now_ms == time.listening_ms > self.backlog.to_ms:
-            self._begin(time.paused_ms, time.listening_ms)
+        if time.pause_from_ms and time.now_ms == time.pause_to_ms > self.backlog.to_ms:
+            self._begin(time.pause_from_ms, time.pause_to_ms)
         if not self.backlog.to_ms:
             return
         if self.backlog.is_catching_up(time.now_ms):

@@ -215,9 +215,7 @@ class Groups:
         if record.quiet_ms is None or self._cluster.has_just_resumed or self._unproven_returns(record):
             return False
         # A stop of the daemon ends problems for lack of evidence. They need the usual time to show again.
-        time = self._cluster.time
-        has_ended_with_pause = time.paused_ms - _STOPPING_MS <= record.quiet_ms < time.listening_ms
-        quiet_ms = time.listening_ms if has_ended_with_pause else record.quiet_ms
+        quiet_ms = self._cluster.time.pause.may_have_lasted_ms(record.quiet_ms, _STOPPING_MS)
         return now_ms - quiet_ms >= self._closes_after_ms
 
     def _unproven_returns(self, record: Record) -> list[Absence]:

@@ -125,5 +125,5 @@ class AbsentNodes:
             return not self._reports.about(node)
         if not self.is_probed_without_report(node):
             return False
-        observed_ms = self._time.now_ms - max(self._probed_since_ms[node], self._time.listening_ms)
+        observed_ms = self._time.now_ms - self._time.pause.observed_from_ms(self._probed_since_ms[node])
         return observed_ms >= MAX_SUSPECTING_MS

@@ -11,6 +11,7 @@ import msgspec
 
 from vizd.diagnosis.verdicts.event import NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.reports import Report
+from vizd.diagnosis.verdicts.pause import NO_PAUSE, Pause
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING
 from vizd.diagnosis.verdicts.timings import CATCHING_UP_MS, MAX_START_MS, USUAL_CONFIRMING_MS
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
@@ -19,7 +20,6 @@ from vizd.events.watchers import is_stand_in
 __all__ = [
     "LEAVING_MS",
     "MAX_CONFIRMATIONS",
-    "RECONNECT_MS",
     "RESTATING_MS",
     "SILENCE_MS",
     "SILENCE_NOTICED_MS",
@@ -28,8 +28,6 @@ __all__ = [
     "is_reload",
 ]
 
-RECONNECT_MS = 10_000
-"""The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
 RESTATING_MS = 3_000
 """The time for a node that has connected to restate its reports, and to count a write."""
 LEAVING_MS = 115_000
@@ -266,17 +264,18 @@ class Member(msgspec.Struct, array_like=True):
             return now_ms
         return max(self.lost_ms, self.waited_ms)
 
+    def stream_observed_from_ms(self, time: LogTime) -> int:
+        """Return since when a running daemon has seen its stream in the present state."""
+        return time.pause.observed_from_ms(self.stream_ms)
+
     def observed_ms(self, time: LogTime, from_ms: int) -> int:
         """Return for how long since an instant, and up to now, all events of a talking node would have arrived."""
-        observed_from_ms = max(from_ms, self.stream_ms, self.complete_since_ms(time.now_ms), time.listening_ms)
+        observed_from_ms = max(from_ms, self.stream_observed_from_ms(time), self.complete_since_ms(time.now_ms))
         return time.now_ms - observed_from_ms
 
-    def keeps_refusing(self, now_ms: int, listening_ms: int = 0) -> bool:
-        """Return whether its watched port has been closed for so long that its process has ended.
-
-        :param listening_ms: earlier time does not count, because the daemon did not run.
-        """
-        closed_ms = now_ms - max(self.stream_ms, listening_ms)
+    def keeps_refusing(self, now_ms: int, pause: Pause = NO_PAUSE) -> bool:
+        """Return whether its watched port has been closed for so long that its process has ended."""
+        closed_ms = now_ms - pause.observed_from_ms(self.stream_ms)
         return self.is_seen_from_outside and self.stream == CLOSED and closed_ms >= _REFUSING_MS
 
     # Reports that may be history.

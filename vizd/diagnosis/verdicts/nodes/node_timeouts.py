@@ -8,7 +8,8 @@ from collections.abc import Callable
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, SILENCE_NOTICED_MS, Member, is_reload
+from vizd.diagnosis.verdicts.nodes.node_evidence import SILENCE_NOTICED_MS, Member, is_reload
+from vizd.diagnosis.verdicts.pause import RECONNECT_MS
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.diagnosis.verdicts.timings import ENGINE_REPORT_MS, HEALING_MS
 from vizd.eventlog.marks import INTERRUPTED, SILENT
@@ -79,7 +80,7 @@ class NodeTimeouts:
             member.left_ms = None
             self._members.reconsider_node(node)
         # If no other node is left, as in a cluster of one, no confirmation is to be expected.
-        if not member.is_dead and member.keeps_refusing(now_ms, self._time.listening_ms):
+        if not member.is_dead and member.keeps_refusing(now_ms, self._time.pause):
             member.is_dead = True
             member.is_alive = False
             self._members.reconsider_node(node)
@@ -107,7 +108,7 @@ class NodeTimeouts:
 
     def _await_reconnect(self, node: int, member: Member) -> None:
         """Count a node as silent if it does not connect again after the daemon has ended its stream."""
-        expected_since_ms = max(member.stream_ms, self._time.listening_ms)
+        expected_since_ms = member.stream_observed_from_ms(self._time)
         if self._time.now_ms - expected_since_ms >= RECONNECT_MS:
             self._members.set_stream(node, SILENT)
             member.away_ms = expected_since_ms

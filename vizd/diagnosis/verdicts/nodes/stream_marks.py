@@ -6,7 +6,7 @@ whether a node is talking to the daemon, whether it has restarted, and how late 
 
 from typing import Literal
 
-from vizd.diagnosis.verdicts.event import READING_MS, LogTime
+from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.node_evidence import RESTATING_MS, Member
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
@@ -16,9 +16,6 @@ from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Publishe
 __all__ = ["ProcessChange", "StreamMarks"]
 
 ProcessChange = Literal["restarted", "disconnected"]
-
-_PATIENCE_MS = 10_000
-"""A publisher keeps its connection to a daemon that does not answer for at least this time."""
 
 
 class StreamMarks:
@@ -95,10 +92,8 @@ class StreamMarks:
 
     def _was_given_up(self, member: Member, mark: PublisherMark) -> bool:
         """Return whether a publisher may have closed its stream only because the daemon was frozen."""
-        time = self._time
-        is_long_pause = time.listening_ms - time.paused_ms >= _PATIENCE_MS
-        is_from_pause = member.stream_ms <= time.paused_ms and time.now_ms - time.listening_ms <= READING_MS
-        return mark.end == CLOSED and not member.is_watched and is_long_pause and is_from_pause
+        is_closed_by_publisher = mark.end == CLOSED and not member.is_watched
+        return is_closed_by_publisher and self._time.pause.may_have_closed(member.stream_ms, self._time.now_ms)
 
     def _start_process(self, mark: PublisherMark) -> Member:
         """Give a node a new ``Member`` for the process of this mark, and return it."""

@@ -15,8 +15,9 @@ from contextlib import contextmanager
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import LEAVING_MS, RECONNECT_MS, RESTATING_MS, Member
+from vizd.diagnosis.verdicts.nodes.node_evidence import LEAVING_MS, RESTATING_MS, Member
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
+from vizd.diagnosis.verdicts.pause import RECONNECT_MS
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
 from vizd.diagnosis.verdicts.timings import MAX_CONFIRMING_MS, USUAL_SUSPECTING_MS
 from vizd.eventlog.marks import INTERRUPTED
@@ -134,9 +135,8 @@ class SwimEvents:
             return 0
         # An event that no daemon has acked is not restated, however long it has been in its buffer.
         is_old = event.restated or now_ms - at_ms > MAX_CONFIRMING_MS
-        due_ms = member.stream_ms + RECONNECT_MS
-        if member.stream == INTERRUPTED:
-            due_ms = max(due_ms, self._time.listening_ms + RECONNECT_MS)
+        awaited_ms = member.stream_observed_from_ms(self._time) if member.stream == INTERRUPTED else member.stream_ms
+        due_ms = awaited_ms + RECONNECT_MS
         is_expected = member.stream in (NEVER_OPENED, INTERRUPTED) and now_ms < due_ms
         return due_ms if is_old and is_expected else 0
 

@@ -43,7 +43,7 @@ class Departures:
         status = self._statuses.shards.get(number)
         if status is None or status.leader is not None:
             return False
-        missing_since_s = max(shard.seen_s, self._time.listening_ms // 1_000)
+        missing_since_s = self._time.pause.observed_from_ms(shard.seen_s * 1_000) // 1_000
         oldest_s = (self._time.now_ms - members.forget_after_ms) // 1_000
         if missing_since_s >= oldest_s:
             return False
@@ -77,7 +77,7 @@ class Departures:
         if not members.has_open(node, replicas[node].seen_s):
             return False
         # The silence counts only while the node was up, the daemon ran, and both the node and the shard had events.
-        up_since_s = max(self._statuses.nodes[node].changed_ms, self._time.listening_ms) // 1_000
+        up_since_s = self._time.pause.observed_from_ms(self._statuses.nodes[node].changed_ms) // 1_000
         silent_from_s = max(replicas[node].seen_s, up_since_s)
         silent_until_s = min(last_report_s, shard.seen_s)
         return silent_until_s - silent_from_s > _MOVED_S

@@ -166,7 +166,7 @@ class ShardEvents:
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
             # A write from before the node's connect, or from a pause of the daemon, says nothing about the present.
-            is_buffered = node in self._members and at_ms < max(self._members[node].stream_ms, self._time.listening_ms)
+            is_buffered = node in self._members and at_ms < self._members[node].stream_observed_from_ms(self._time)
             self._process_commit(number, shard, node, at_ms if is_buffered else self._time.now_ms)
             note_working(shard, node, at_ms)
         self._members.end_start(node)

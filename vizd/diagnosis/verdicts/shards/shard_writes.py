@@ -441,7 +441,7 @@ class WritesJudge:
         lost_ms = max((member.lost_ms for member in seen), default=0)
         lag_ms = max((member.lag_ms for member in seen), default=0)
         # An election may have been lost with other events, or have happened while the daemon did not run.
-        from_ms = max(from_ms, lost_ms, self._time.listening_ms)
+        from_ms = self._time.pause.observed_from_ms(max(from_ms, lost_ms))
         return from_ms + wait_ms + min(lag_ms, _MAX_ELECTION_LAG_MS)
 
 

@@ -7,7 +7,8 @@ All times are those of the events. After a pause of the daemon, the nodes delive
 can be reported after the writes of another replica that it puts in doubt, or be over before these arrive.
 """
 
-from vizd.diagnosis.verdicts.event import COUNTED_MS, READING_MS
+from vizd.diagnosis.verdicts.event import COUNTED_MS
+from vizd.diagnosis.verdicts.pause import READING_MS
 from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 

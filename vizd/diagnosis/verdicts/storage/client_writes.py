@@ -245,7 +245,7 @@ class ClientWrites:
         if failures is None:
             return
         now_ms = self._time.now_ms
-        idle_ms = now_ms - max(failures.reports[-1].at_ms, self._time.listening_ms)
+        idle_ms = now_ms - self._time.pause.observed_from_ms(failures.reports[-1].at_ms)
         if failures.has_recovered(now_ms) and not writes.waiting:
             writes.failures = None
             self.recovered.add(node)

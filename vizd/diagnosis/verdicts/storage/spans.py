@@ -350,7 +350,7 @@ class Spans:
 
     def _awaited_since_ms(self, opened: OpenSpan, member: Member) -> int:
         """Return since when the next event of a span could have arrived."""
-        return max(opened.reported_ms, member.stream_ms, member.waited_ms, self._time.listening_ms)
+        return max(opened.reported_ms, member.stream_observed_from_ms(self._time), member.waited_ms)
 
     def _may_lack_events(self, opened: OpenSpan) -> bool:
         member = self._members.evidence.get(opened.span.node)
