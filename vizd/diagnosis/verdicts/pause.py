@@ -14,6 +14,8 @@ READING_MS = 2_000
 """A daemon that was frozen reads what has waited in its connections within this time."""
 RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
+_STOPPING_MS = 3_000
+"""A daemon ends its streams at most this long before its last window."""
 _PATIENCE_MS = 10_000
 """A publisher keeps its connection to a daemon that does not answer for at least this time."""
 
@@ -56,9 +58,9 @@ class Pause(NamedTuple):
         """Return the earliest time of what the daemon reads now. Just after the pause, that is its start."""
         return self.pause_from_ms if self._is_reading(now_ms) else now_ms
 
-    def may_have_lasted_ms(self, ended_ms: int, stopping_ms: int) -> int:
+    def may_have_lasted_ms(self, ended_ms: int) -> int:
         """Return until when something may have lasted that has seemed to end. A stop of the daemon ends evidence."""
-        has_ended_with_stop = self.pause_from_ms - stopping_ms <= ended_ms < self.pause_to_ms
+        has_ended_with_stop = self.pause_from_ms - _STOPPING_MS <= ended_ms < self.pause_to_ms
         return self.pause_to_ms if has_ended_with_stop else ended_ms
 
     def may_have_closed(self, opened_ms: int, now_ms: int) -> bool:

@@ -47,8 +47,6 @@ _SLOW_FLUSH_MS = 60_000
 """An overdue flush looks like one that has failed. After one has finished, a further one may take so much longer."""
 _OUTLASTS_MS = 15_000
 """The disk of a frozen node seems to hang. If it still fails so long after the node is back, it has its own fault."""
-_STOP_MS = 2_000
-"""A daemon that stops ends the streams of the nodes within this time before its last window."""
 _GOSSIP_MS = 5_000
 """A minor fault that ends so soon after its page may have been a false suspicion, so its end is no repair."""
 _SAME_FAILURE_MS = 5_000
@@ -259,7 +257,7 @@ class Known(msgspec.Struct):
         looping_nodes = incident.headline.looping_nodes
         now_ms = circumstances.now_ms
         pause = circumstances.pause
-        ends_ms = {fault: pause.may_have_lasted_ms(at_ms, _STOP_MS) for fault, at_ms in self.ends_ms}
+        ends_ms = {fault: pause.may_have_lasted_ms(at_ms) for fault, at_ms in self.ends_ms}
         for fault, at_ms in ends_ms.items():
             same_fault_ms = _BACK_FROM_LOOP_MS if fault.node in looping_nodes else _BACK_MS
             # The node may only have been the last to reconnect. Its real death must not count as known.

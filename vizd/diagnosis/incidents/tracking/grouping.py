@@ -26,8 +26,6 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 
 __all__ = ["Groups", "Merge"]
 
-_STOPPING_MS = 3_000
-"""A daemon ends its streams at most this long before its last window."""
 _CaseId = tuple[str, str]
 """The name of a rule, and the key of one of its cases."""
 
@@ -215,7 +213,7 @@ class Groups:
         if record.quiet_ms is None or self._cluster.has_just_resumed or self._unproven_returns(record):
             return False
         # A stop of the daemon ends problems for lack of evidence. They need the usual time to show again.
-        quiet_ms = self._cluster.time.pause.may_have_lasted_ms(record.quiet_ms, _STOPPING_MS)
+        quiet_ms = self._cluster.time.pause.may_have_lasted_ms(record.quiet_ms)
         return now_ms - quiet_ms >= self._closes_after_ms
 
     def _unproven_returns(self, record: Record) -> list[Absence]:
