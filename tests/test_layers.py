@@ -34,7 +34,7 @@ ALLOWED_PACKAGES = {
     "state": ("events", "eventlog.marks", "eventlog.disguised_marks", "eventlog.requests", "eventlog.window",
               "eventlog.zstd", "util.rounding"),
     "diagnosis/verdicts": ("events", "messages", "eventlog.marks", "eventlog.disguised_marks", "eventlog.window",
-                           "state", "util.rounding", "util.time_units"),
+                           "state", "util.name_order", "util.rounding", "util.time_units"),
     "diagnosis/engines": ("events", "eventlog.window", "state", "diagnosis.verdicts", "util.rounding"),
     "diagnosis/findings": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "diagnosis.verdicts",
                            "util.rounding"),
@@ -81,11 +81,12 @@ ALLOWED_PACKAGES = {
             "diagnosis.notify.message", "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
             "diagnosis.findings.rules", "stream.filter",
             "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
-            "diagnosis.verdicts.phrases", "util.name_hints", "util.printable", "util.time_units", "util.waiting_write"),
+            "diagnosis.verdicts.phrases", "util.name_hints", "util.name_order", "util.printable", "util.time_units",
+            "util.waiting_write"),
     "cli/workbench": ("cli", "client", "events", "incident_file", "daemon.loaded_file", "eventlog.window",
                       "state.coverage", "stream.filter", "stream.history", "stream.position", "diagnosis.availability",
                       "diagnosis.engines", "diagnosis.verdicts.phrases", "diagnosis.verdicts.storage.span",
-                      "util.printable"),
+                      "util.name_order", "util.printable"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""

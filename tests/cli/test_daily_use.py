@@ -16,6 +16,7 @@ from tests.support.web.scripted_daemon import ScriptedDaemon
 from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable
 from vizd.cli.times import TIME_TYPE
 from vizd.client.timestamps import time_text
+from vizd.diagnosis.verdicts.labels import short_name
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent, WalEvt
 
 
@@ -59,6 +60,12 @@ class ShardLoadTests(SynchronousTestCase):
 
 
 class ShardOrderTests(SynchronousTestCase):
+    def test_leaders_are_in_the_natural_order_of_their_whole_names(self) -> None:
+        names = {1: "amsterdam", 2: "bonn", 3: "norikv-storage-node-2-frankfurt", 4: "norikv-storage-node-10-frankfurt"}
+        table = ShardTable({node: short_name(node, name) for node, name in names.items()}, {}, {}, names)
+        rows = [shard_is(5 - node, leader=node) for node in names]
+        self.assertEqual([row["leader"] for row in table.sort(rows, "leader")], [1, 2, 3, 4])
+
     def test_each_column_has_the_worst_first_and_unknown_values_last(self) -> None:
         def row(shard: int, leader: int | None, writes: str, reason: str, nodes: list[int], **more: Any) -> Any:
             status = shard_is(shard, leader, "led" if leader else "none") | {"replicas": nodes}

@@ -18,6 +18,7 @@ from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.selection import ID_EXCLUSION, KIND_EXCLUSION, MAX_ID, IdSelection, KindSelection, split_list
+from vizd.util.name_order import name_order
 
 __all__ = ["FilterOptions", "resolve_filter", "select_nodes", "with_filter_options"]
 
@@ -226,10 +227,10 @@ async def _resolve_nodes(output: Output, api: Api, words: Sequence[str]) -> list
         word = typed.removeprefix(ID_EXCLUSION)
         matches = _matching_nodes(word, names, labels)
         if not matches:
-            raise click.UsageError(_unknown_node_text(word, labels) + _exclusion_hint(word))
+            raise click.UsageError(_unknown_node_text(word, names, labels) + _exclusion_hint(word))
         # An unknown number is only worth a warning, because its node can connect later.
         if any(node not in labels for node in matches):
-            output.print_warning(_unknown_node_text(word, labels))
+            output.print_warning(_unknown_node_text(word, names, labels))
         nodes += [_keep_exclusion(typed, node) for node in matches]
     return nodes
 
@@ -282,9 +283,10 @@ def _normalize(name: str) -> str:
     return match[1] if match else name
 
 
-def _unknown_node_text(word: str, labels: Mapping[int, str]) -> str:
+def _unknown_node_text(word: str, names: Mapping[int, str], labels: Mapping[int, str]) -> str:
     text = f"--nodes: the daemon knows no node {word!r}"
-    known = sorted(labels.values())
+    in_order = sorted(labels, key=lambda node: name_order(labels[node], names.get(node)))
+    known = [labels[node] for node in in_order]
     if known:
         text += "; it has " + ", ".join(known[:_MAX_LISTED_NODES])
     if len(known) > _MAX_LISTED_NODES:

@@ -12,8 +12,9 @@ from rich.cells import cell_len
 from rich.text import Text
 
 from vizd.cli.event_text import NameOf
-from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, table_lines
+from vizd.cli.table_text import UNKNOWN, count_text, ms_text, percent_text, table_lines
 from vizd.client.incidents import Incident
+from vizd.util.name_order import NameKey, name_order
 from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import two_units_text
 
@@ -123,13 +124,21 @@ _STYLES = {
 class ShardTable:
     """Sorts and formats the rows of shards."""
 
-    def __init__(self, labels: Mapping[int, str], states: Mapping[int, str], problems: Mapping[int, str]) -> None:
+    def __init__(
+        self,
+        labels: Mapping[int, str],
+        states: Mapping[int, str],
+        problems: Mapping[int, str],
+        names: Mapping[int, str | None] | None = None,
+    ) -> None:
         """
         :param labels: the text to show for each node, by its number.
         :param states: the ``state_word`` of each node, by its number.
         :param problems: the result of ``shard_problems``.
+        :param names: the whole name of each node, for the order of shortened labels.
         """
         self._labels = labels
+        self._names = names or {}
         self._states = states
         self._problems = problems
 
@@ -150,7 +159,7 @@ class ShardTable:
             case "leader" if row["leader"] is None:
                 return ()
             case "leader":
-                return name_order(self._label(row["leader"]))
+                return (self._name_order(row["leader"]),)
             case "replicas":
                 # The fewer replicas are up, the worse. Among equals, the shard that should have more is worse.
                 return self._up_count(row), -len(row["replicas"])
@@ -229,7 +238,7 @@ class ShardTable:
             return UNKNOWN
         if is_short:
             return f"{self._up_count(row)}/{len(nodes)} up"
-        nodes.sort(key=lambda node: name_order(self._label(node)))
+        nodes.sort(key=self._name_order)
         return ", ".join(map(self._label_with_state, nodes))
 
     def _stalls_cell(self, row: Row) -> str:
@@ -242,6 +251,9 @@ class ShardTable:
         if len(stalled_nodes) == 1:
             return f"{count} on {self._label(stalled_nodes[0])}"
         return f"{count} on {len(stalled_nodes)} nodes"
+
+    def _name_order(self, node: int) -> NameKey:
+        return name_order(self._label(node), self._names.get(node))
 
     def _label(self, node: int) -> str:
         return self._labels.get(node, f"node {node}")

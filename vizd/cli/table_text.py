@@ -18,7 +18,6 @@ __all__ = [
     "count_text",
     "list_lines",
     "ms_text",
-    "name_order",
     "next_steps",
     "padded",
     "percent_text",
@@ -108,11 +107,6 @@ def next_steps(url: str) -> list[str]:
         f"Or add the Rust publisher to each: {url}/static/manual/connecting-a-node.html",
         f"Without a cluster, simulate one: vizctl{before} simulate{after}",
     ]
-
-
-def name_order(label: str) -> tuple[int, str]:
-    """Return a key that sorts shorter names first, so that ``db-9`` comes before ``db-10``."""
-    return len(label), label
 
 
 def table_lines(

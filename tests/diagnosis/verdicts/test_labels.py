@@ -68,6 +68,14 @@ class LabelTests(SynchronousTestCase):
             labels.set_name(node, name)
         self.assertEqual(labels.text([1, 2, 3]), "db-1, db-9 and db-10")
 
+    def test_a_shortened_label_has_the_place_of_its_whole_name(self) -> None:
+        labels = Labels()
+        for node in (1, 2, 10):
+            labels.set_name(node, f"norikv-storage-node-{node}-frankfurt")
+        expected = [labels[1], labels[2], labels[10]]
+        self.assertEqual(labels.in_order([10, 2, 1]), expected)
+        self.assertEqual(labels.with_labels({7: "other"}).in_order([10, 2, 1]), expected)
+
     def test_lists_of_nodes(self) -> None:
         labels = Labels()
         self.assertEqual([labels.text([2]), labels.text([7, 2, 5])], ["node 2", "nodes 2, 5 and 7"])

@@ -73,12 +73,14 @@ def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]
     """Return a table that knows the labels and states of these nodes, and the problems in these incidents."""
     labels = {}
     states = {}
+    names = {}
     for node in nodes:
+        names[node["node"]] = node["name"]
         label = node["label"] or node["name"]
         if label:
             labels[node["node"]] = label
         states[node["node"]] = state_word(node["verdict"])
-    return ShardTable(labels=labels, states=states, problems=shard_problems(incidents))
+    return ShardTable(labels=labels, states=states, problems=shard_problems(incidents), names=names)
 
 
 def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_column: str) -> None:

@@ -15,9 +15,9 @@ from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.shard_text import shard_text
-from vizd.cli.table_text import name_order
 from vizd.cli.times import TIME_TYPE, Time
 from vizd.client.timestamps import time_text
+from vizd.util.name_order import name_order
 
 __all__ = ["state"]
 
@@ -97,7 +97,10 @@ def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[
         else:
             rows.append(_event_row(event, output.node_name))
     rows += [verdicts[subject] for subject in shown_verdicts]
-    return sorted(rows, key=lambda row: (row.type, name_order(row.subject), row.text, row.since))
+    names = {output.node_name(node): name for node, name in output.node_names.items()}
+    return sorted(
+        rows, key=lambda row: (row.type, name_order(row.subject, names.get(row.subject)), row.text, row.since)
+    )
 
 
 def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Subject, _Row]:
@@ -140,8 +143,9 @@ def _print_notes(output: Output, answer: Mapping[str, Any]) -> None:
     """Print the time of the state, and why it may be outdated or incomplete."""
     output.print_message(f"{len(answer['events']):,} keys as of {time_text(answer['at'])}")
     if answer["unknown"]:
-        in_order = sorted(map(output.node_name, answer["unknown"]), key=name_order)
-        names = ", ".join(in_order)
+        labels = {node: output.node_name(node) for node in answer["unknown"]}
+        in_order = sorted(labels, key=lambda node: name_order(labels[node], output.node_names.get(node)))
+        names = ", ".join(labels[node] for node in in_order)
         output.print_message(f"these nodes have no open stream, so their state may have changed: {names}")
     if answer["truncated"]:
         output.print_message("some keys are missing: there are more than the daemon keeps")

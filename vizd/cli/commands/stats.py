@@ -8,7 +8,7 @@ import click
 from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.table_text import name_order
+from vizd.util.name_order import name_order
 from vizd.util.time_units import two_units_text
 
 __all__ = ["stats"]

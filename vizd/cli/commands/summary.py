@@ -8,9 +8,10 @@ import click
 from vizd.cli.options import CommonOptions, with_file_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.table_text import UNKNOWN, name_order
+from vizd.cli.table_text import UNKNOWN
 from vizd.cli.times import Time, with_span_options
 from vizd.cli.workbench.sources import read_runs, require_duckdb, warn_about_gaps
+from vizd.util.name_order import name_order
 
 if TYPE_CHECKING:
     from vizd.cli.workbench.figures import Figure

@@ -5,10 +5,11 @@ from collections.abc import Mapping, Sequence
 
 from rich.text import Text
 
-from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, rate_text, table_lines
+from vizd.cli.table_text import UNKNOWN, count_text, ms_text, percent_text, rate_text, table_lines
 from vizd.cli.top.lines import heading
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import NodeRow
+from vizd.util.name_order import NameKey, name_order
 from vizd.util.time_units import two_units_text
 
 __all__ = ["LINES_ABOVE_ROWS", "NodeTable"]
@@ -90,8 +91,8 @@ class NodeTable:
             lines.append(Text(text, style))
         return lines
 
-    def _order(self, node: NodeRow) -> tuple[bool, int, tuple[int, str]]:
-        name_key = name_order(self._labels[node.number])
+    def _order(self, node: NodeRow) -> tuple[bool, int, NameKey]:
+        name_key = name_order(self._labels[node.number], node.name)
         if node.is_healthy:
             return True, node.number not in self._with_findings, name_key
         return False, _STATE_RANKS.get(node.state_word, _OTHER_STATE_RANK), name_key

@@ -124,7 +124,8 @@ def shard_table_lines(model: Model, width: int, room: int) -> list[Text]:
     if not model.shards:
         return []
     states = {node.number: node.state_word for node in model.members}
-    table = ShardTable(model.labels, states, shard_problems(model.incidents.values()))
+    names = {number: node.name for number, node in model.nodes.items()}
+    table = ShardTable(model.labels, states, shard_problems(model.incidents.values()), names)
     rows = table.sort(_shard_rows(model))
     shown = rows[: max(_MIN_TABLE_ROWS, room - _TABLE_FRAME_LINES)]
     notes = []

@@ -17,6 +17,7 @@ from vizd.events.facet import Facet
 from vizd.incident_file.chunks import Writable
 from vizd.state.coverage import Coverage
 from vizd.stream.filter import Filter
+from vizd.util.name_order import name_order
 from vizd.util.printable import escape_unprintable
 
 __all__ = ["write_trace"]
@@ -163,7 +164,7 @@ class _Trace:
 
     def end(self) -> None:
         """Name and order the processes and threads, and complete the file."""
-        by_name = sorted(self._pids, key=lambda node: (node is not None, self.name_of(node)))
+        by_name = sorted(self._pids, key=lambda node: (node is not None, name_order(self.name_of(node))))
         for index, node in enumerate(by_name):
             self._describe("process", {"pid": self._pids[node]}, self.name_of(node), index)
 

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping
 
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED, inflected, joined
+from vizd.util.name_order import name_order
 
 __all__ = ["MAX_NAME", "Labels", "contrasting_names", "short_name"]
 
@@ -23,7 +24,6 @@ _FIRST_OF_MANY = 3
 """Of more than ``MAX_LISTED`` nodes, a sentence names this many, so that a title with two lists stays short."""
 
 _NUMBERED = re.compile(r"(?:node-?)?([0-9]{1,10})")
-_DIGITS = re.compile(r"([0-9]+)")
 _PUNCTUATION = "-_.:"
 """What a name may contain beside letters and digits."""
 _INVISIBLE_LETTERS = "\u115f\u1160\u3164\uffa0"
@@ -115,6 +115,8 @@ class Labels:
         """The short name of each member."""
         self._names_by_short_name: dict[str, dict[int, str | None]] = {}
         """The members that have each short name, with their full names."""
+        self._names: dict[int, str | None] = {}
+        """The full name of each member."""
 
     def __getitem__(self, node: int) -> str:
         return self._labels.get(node) or f"node {node}"
@@ -124,6 +126,7 @@ class Labels:
         changed = self.release(node)
         short = self._short_names[node] = short_name(node, name)
         self._names_by_short_name.setdefault(short, {})[node] = name
+        self._names[node] = name
         return changed | self._relabel(short)
 
     def release(self, node: int) -> set[int]:
@@ -135,6 +138,7 @@ class Labels:
         if short is None:
             return set()
         del self._names_by_short_name[short][node]
+        del self._names[node]
         return self._relabel(short)
 
     def set_label(self, node: int, label: str | None) -> None:
@@ -153,6 +157,7 @@ class Labels:
         if all(self[node] == label for node, label in others.items()):
             return self
         changed = Labels()
+        changed._names = {node: name for node, name in self._names.items() if others.get(node) in (None, self[node])}
         for node, label in (*self._labels.items(), *others.items()):
             changed.set_label(node, label)
         return changed
@@ -183,7 +188,8 @@ class Labels:
 
     def in_order(self, nodes: Collection[int]) -> list[str]:
         """Return the labels of nodes, sorted so that ``db-9`` comes before ``db-10``."""
-        return sorted((self[node] for node in nodes), key=_natural_order)
+        ordered = sorted(nodes, key=lambda node: name_order(self[node], self._names.get(node)))
+        return [self[node] for node in ordered]
 
     def text(self, nodes: Collection[int]) -> str:
         """Return "node 2", "nodes 2 and 5", "db-a and db-b", or "db-a, db-b, db-c and 9 more"."""
@@ -212,12 +218,3 @@ class Labels:
         if first_word in self._label_counts or first_word in former or clause.startswith(_LOWER_CASE):
             return f"{clause}."
         return f"{clause[0].upper()}{clause[1:]}."
-
-
-def _natural_order(label: str) -> list[str | int]:
-    """Return a key by which ``db-9`` comes before ``db-10``."""
-    parts = _DIGITS.split(label)
-    # Texts and numbers alternate, and the first part is always a text, so the odd indexes are numbers.
-    key: list[str | int] = list(parts)
-    key[1::2] = [int(number) for number in parts[1::2]]
-    return key

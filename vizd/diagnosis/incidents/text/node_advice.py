@@ -161,8 +161,7 @@ def _start_text(cluster: Cluster, nodes: set[int], lost: LostMajorities) -> str:
 
     goal = _goal_text(cluster, lost)
     if len(sufficient) > 1:
-        # Shorter labels are first, so that node 9 is before node 10.
-        choices = sorted((labels[node] for node in sufficient), key=lambda label: (len(label), label))
+        choices = labels.in_order(sufficient)
         return f"Start {' or '.join(choices[:MAX_LISTED])}. One of them is enough for {goal}."
     if len(nodes) > 1:
         return f"Start {labels.text(sufficient)} first. This is enough for {goal}."
