@@ -40,6 +40,8 @@ class HistoryTests(SynchronousTestCase):
         self.assertEqual((sent["incident"], sent["title"]), (cluster.one().id, "CRITICAL: Node 2 died."))
         cluster.errors.clear()
         cluster.run(10)
+        on_time, late = answer_about_one(cluster)["notifications"]
+        self.assertEqual((on_time.get("failed_ms"), late["failed_ms"]), (None, failed["at_ms"]))
         cluster.request(acknowledge(cluster.one().id))
         cluster.run(2)
         back_ms = cluster.now_ms
@@ -67,6 +69,7 @@ class HistoryTests(SynchronousTestCase):
         cluster.run(10)
         [item] = answer_about_one(cluster)["notifications"]
         self.assertEqual((item["result"], item["reason"], item["attempts"]), ("sent", None, len(cluster.requests)))
+        self.assertNotIn("failed_ms", item)
         cluster.errors[CHAT] = ONE_REFUSED
         cluster.lose(3)
         cluster.run(20)

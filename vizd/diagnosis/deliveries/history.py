@@ -154,8 +154,10 @@ def _continued(earlier: Notification, later: Notification, *, is_copy: bool) -> 
         return {**earlier, "reason": later["reason"], "attempts": earlier["attempts"] + 1}
     if earlier["result"] != FAILED or later["result"] == HELD:
         return None
-    at_ms = later["at_ms"] if later["result"] == SENT else earlier["at_ms"]
-    return {**later, "at_ms": at_ms, "attempts": earlier["attempts"] + 1}
+    attempts = earlier["attempts"] + 1
+    if later["result"] == SENT:
+        return {**later, "failed_ms": earlier["at_ms"], "attempts": attempts}
+    return {**later, "at_ms": earlier["at_ms"], "attempts": attempts}
 
 
 def _least_needed(incident_id: str | None, rows: list[Row]) -> int:
