@@ -51,7 +51,7 @@ class ScriptedFileTests(PageTestCase):
             times_ms.append(cluster.now_ms - 2_000)
         page = self.open_file()
         status = "#rows [data-node='3'] .status"
-        for at_ms, word in zip(times_ms, ("up", "no fsyncs") * 2, strict=True):
+        for at_ms, word in zip(times_ms, ("was up", "no fsyncs") * 2, strict=True):
             self.point_at(page, at_ms)
             page.wait_for(f"node 3 is shown as {word}", lambda word=word: page.text(status) == word, 20)
 
@@ -59,6 +59,18 @@ class ScriptedFileTests(PageTestCase):
         page.wait_for("its panel has the fault", lambda: page.text(".panel-heading p").startswith("no fsyncs for"), 20)
         page.visit(page.driver.current_url.partition("?")[0] + "?shard=0")
         page.wait_for("its replica has the fault", lambda: "node 3no fsyncs" in page.part("shard"), 20)
+
+    def test_at_the_pointer_a_dead_node_was_up(self) -> None:
+        cluster = self.cluster
+        cluster.write(15, 1, 2, 3)
+        up_ms = cluster.now_ms - 5_000
+        cluster.kill(3)
+        cluster.write(15, 1, 2)
+        page = self.open_file()
+        status = "#rows [data-node='3'] .status"
+        page.wait_for("it is dead", lambda: page.text(status) == "dead")
+        self.point_at(page, up_ms)
+        self.assertEqual(page.text(status), "was up")
 
     def test_a_file_opens_on_the_incident_for_which_it_was_saved(self) -> None:
         cluster = self.cluster

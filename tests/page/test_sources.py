@@ -74,6 +74,7 @@ SOURCES = (
     Row("comparison", "comparison", r"GET /api/timeline\?(?!.*nodes=)"),
     Row("comparison", "nodes and shards", r"GET /api/cluster(\?after=\d+)?$"),
     Row("archive", "parts of this incident", r"GET /api/incidents/[^/]+$"),
+    Row("archive", "present incidents", r"GET /api/incidents\?open=true$"),
     Row("step", "time of the step", r"GET /api/incidents\?from=\d+&to=\d+&at="),
     Row("events", "table of events", r"GET /api/history\?types=-Wal"),
 )

@@ -100,6 +100,7 @@ class TokenTests(PageTestCase):
         page.wait_for("both are up", lambda: page.text("#rows .row:last-child .status") == "up")
         self.path.write_text(f"{TOKEN}-new\n")
         page.wait_for("it asks", lambda: page.mode == "refused")
+        self.assertRegex(page.text("#token [role=alert]"), "does not accept the token that this page has kept")
         self.assertTrue(page.find("html[data-stale]"))
         self.assertEqual(page.text("#rows .row:last-child .status"), "was up")
         self.assertEqual(page.text("#announce"), "This daemon asks for a token.")

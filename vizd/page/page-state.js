@@ -63,6 +63,8 @@ export class PageState {
   isWall = false;
   /** Whether the page's address is that of a file of the archive. */
   isArchive = false;
+  /** On a page of the archive, the present summary of its daemon; undefined: it is not known. */
+  daemonSummary;
   /** The last answer of `/api/incidents` about an earlier time, with this time as `at`, and the `reachability` then. */
   pastAnswer;
   /** The node and the step of an incident that the pointer is at. */
@@ -287,6 +289,15 @@ export class PageState {
   get summary() {
     if (this.awaitsFile) return undefined;
     return this.time.isLive ? this.store.incidents.summary : this.#answerForShownTime?.summary;
+  }
+
+  /** The summary of the present if that is critical while the page shows the past; else undefined. */
+  get criticalNow() {
+    // A file has no present. If the page's summary is old, the header says that instead.
+    const hasPresent = !this.time.isLive && !this.time.file && !this.isSummaryStale;
+    const ofLog = hasPresent ? this.store.incidents.summary : undefined;
+    const summary = this.isArchive ? this.daemonSummary : ofLog;
+    return summary?.severity === "critical" ? summary : undefined;
   }
 
   /** Whether the summary counts the shards. At the end of a recording it does not, but the page still shows them. */

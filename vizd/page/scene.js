@@ -12,6 +12,7 @@ import { Controls } from "./frame/controls.js";
 import { Desktop } from "./frame/desktop.js";
 import { Empty } from "./frame/empty.js";
 import { Header } from "./frame/header.js";
+import { Present } from "./frame/present.js";
 import { SourceNotes } from "./frame/source-notes.js";
 import { Tab } from "./frame/tab.js";
 import { Timeline } from "./frame/timeline.js";
@@ -57,6 +58,7 @@ export class Scene {
     this.desktop = new Desktop(page);
     this.sourceNotes = new SourceNotes(page);
     this.header = new Header(page);
+    this.present = new Present(page);
     this.nodes = new Nodes(page);
     this.shards = new Shards(page);
     this.story = new Story(page);
@@ -192,6 +194,7 @@ export class Scene {
       isTableChosen: page.shardView === "table",
     });
     this.header.draw();
+    this.present.draw();
     setHidden(byId("empty"), !page.isEmpty);
     document.documentElement.style.setProperty("--gutter", `${page.sizes.x}px`);
     const showsCluster = !page.isEmpty && !page.selection.hasEvents;

@@ -83,7 +83,8 @@ test("a row names a time of the node that is far from its window", () => {
   assert.equal(timeOf(1e19)[1], "10000000000000000000 ms");
 });
 
-const linesOf = (...events) => mergedLines(events, nameOf).map(({ at, text }) => [at, text]);
+const linesOf = (...events) =>
+  mergedLines(events, nameOf, (nodes) => nodes.toSorted()).map(({ at, text }) => [at, text]);
 
 test("repeated events are one line with the newest time, unless the repeat is much later", () => {
   const plans = [0, 900, 60_000].map((at) => ({ event: moved(7, "Plan"), at }));

@@ -35,7 +35,7 @@ test("only the word node gets a capital letter", () => {
 });
 
 test("a list has the word node once, unless a node has a name of its own", () => {
-  const lists = [["node 4"], ["node 10", "node 5", "node 4"], ["node 4", "east"]];
+  const lists = [["node 4"], ["node 4", "node 5", "node 10"], ["east", "node 4"]];
   assert.deepEqual(lists.map(listText), ["node 4", "nodes 4, 5 and 10", "east and node 4"]);
 });
 

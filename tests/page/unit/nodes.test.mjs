@@ -60,7 +60,7 @@ test("under the pointer, a row has the status of that time and its age at that t
   const nodeWith = (verdict, since) => ({ id: 1, verdict, since, look: lookOf(verdict) });
   const page = { readouts: [nodeWith("dead", BASE)], time: { hover: BASE + 5_000 } };
   const { word, age } = rowState(page, nodeWith("up", BASE + 20_000), BASE + 240_000);
-  assert.deepEqual([word, age], ["dead", "5 s"]);
+  assert.deepEqual([word, age], ["was dead", "5 s"]);
 });
 
 test("a node is idle since its last fsync, but not if it has never had one", () => {

@@ -126,7 +126,7 @@ table("the count", numbers.formatCount, [
 
 test("all formats show an unknown value as a dash, never as 0", () => {
   const formats = Object.entries({ ...numbers, ...clocks }).filter(([name]) => name.startsWith("format"));
-  assert.equal(formats.length, 18);
+  assert.equal(formats.length, 19);
   for (const [name, format] of formats)
     for (const unknown of [null, undefined, NaN, Infinity]) assert.equal(format(unknown), "–", `${name} of ${unknown}`);
 });

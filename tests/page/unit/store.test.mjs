@@ -82,7 +82,7 @@ test("a node has the verdict and the label from the daemon, whatever its state i
   of.applyStatuses({
     change: 1,
     statuses: [
-      node(1, "up", BASE, { label: "db…1" }),
+      node(1, "up", BASE, { label: "db…1", name: "db-with-a-long-name-1" }),
       node(2, "not-reporting", BASE - 4_000),
       node(3, "unreachable", BASE, { state: "dead" }),
     ],

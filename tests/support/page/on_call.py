@@ -59,6 +59,7 @@ class Night:
         self.daemon = Daemon(*options)
         self._stack.callback(self.daemon.kill)
 
+        self._names = names
         self._nodes = {number: self._start_node(number, name) for number, name in enumerate(names, 1)}
         self.kill(3)
         self.daemon.wait_until(lambda: any(each["shards"] for each in self.ask("/api/incidents")["incidents"]))
@@ -81,6 +82,11 @@ class Night:
         """End a node, and let node 1 confirm it as dead."""
         self._nodes[number].close(0)
         self._tell(self._nodes[1], event_json("Swim.Confirm", node=number))
+
+    def revive(self, number: int) -> None:
+        """Start a node again, and let node 1 report it as alive."""
+        self._nodes[number] = self._start_node(number, self._names[number - 1])
+        self._tell(self._nodes[1], alive(number))
 
     def ask(self, path: str, method: str = "GET", **body: Any) -> Any:
         """Send a request as Ben, and return the answer."""

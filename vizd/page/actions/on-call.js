@@ -1,4 +1,5 @@
 /** Who has acknowledged the shown incident, the silences, and the buttons with which an operator changes them. */
+import { faultsOf } from "../data/faults.js";
 import { acknowledgementText, silenceText, zonedText } from "../text/on-call.js";
 import { byId, element, onClick, setAttribute, setHidden, setText, showEach } from "../ui/dom.js";
 import { ActionForm } from "./form.js";
@@ -11,7 +12,7 @@ export class OnCall {
     const offer = (id, actionOf) => onClick(byId(id), () => page.incident && this.form.open(actionOf(page.incident)));
     offer("acknowledge", (incident) => acknowledge(page, incident));
     offer("withdraw", (incident) => withdraw(page, incident));
-    offer("silence", (incident) => silence(page, incident.nodes));
+    offer("silence", (incident) => silence(page, troubledNodes(page, incident)));
     onClick(byId("sign-in-to-act"), () => page.liveStream.prompt.open());
   }
 
@@ -78,6 +79,13 @@ export class OnCall {
       setAttribute(button, "aria-label", `End: ${textOf(each)}`);
     });
   }
+}
+
+/** The nodes of an incident that are away or have a fault now. A silence for the others would hide their next failure. */
+function troubledNodes(/** @type {Page} */ { store }, incident) {
+  const faults = faultsOf([incident]);
+  const isAway = (id) => store.clusterHistory.verdict(id, Infinity)?.value !== "up";
+  return incident.nodes.filter((id) => isAway(id) || faults.has(id));
 }
 
 function acknowledgedText(acknowledgement, nowMs) {

@@ -11,8 +11,9 @@ const MAX_NAMED_VOTERS = 3;
  * The lines `{at, text, value}`, each with the time of its newest event.
  * @param {{event: VizEvent, at: number}[]} events the oldest first
  * @param {(node: number, publisher?: number) => string} nameOf
+ * @param {(nodes: number[]) => number[]} inOrder sorts nodes by their names
  */
-export function mergedLines(events, nameOf) {
+export function mergedLines(events, nameOf, inOrder) {
   const lines = [];
   const newestByKey = new Map();
   for (const { event, at } of events) {
@@ -27,7 +28,7 @@ export function mergedLines(events, nameOf) {
     const { kind, values } = fieldsOf(event);
     if (kind !== "VoteGranted") continue;
     line.voters.add(values.from);
-    line.text = votesText([...line.voters], event.node, nameOf);
+    line.text = votesText(inOrder([...line.voters]), event.node, nameOf);
   }
   return lines;
 }

@@ -17,7 +17,9 @@ export class NodeLabels {
     const key = JSON.stringify(named);
     if (key === this.#key) return;
     this.#key = key;
-    named.sort((one, other) => compareNatural(one.label, other.label) || one.id - other.id);
+    // The cut of a long name can take a part of its number.
+    const uncut = ({ label, name }) => (name && label.includes("…") ? name : label);
+    named.sort((one, other) => compareNatural(uncut(one), uncut(other)) || one.id - other.id);
     this.nodes = named.map(({ id, name, label, watched }, index) => ({
       id,
       name: visible(name ?? "") || label,
@@ -27,6 +29,12 @@ export class NodeLabels {
       isWatched: watched ?? false,
     }));
     this.byId = new Map(this.nodes.map((node) => [node.id, node]));
+  }
+
+  /** The numbers of some nodes in the order of the page. Those that are not known come last. */
+  inOrder(ids) {
+    const known = this.nodes.map(({ id }) => id).filter((id) => ids.includes(id));
+    return [...known, ...ids.filter((id) => !this.byId.has(id))];
   }
 
   /**

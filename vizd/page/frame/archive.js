@@ -112,6 +112,18 @@ export async function describeArchive() {
   }
 }
 
+/** Fill `page.daemonSummary`. The requests and the stream of this page are only about its file. */
+export async function fetchDaemonSummary(/** @type {Page} */ page) {
+  let answer;
+  try {
+    answer = await get(`${LIVE_PAGE}api/incidents`, { open: true });
+  } finally {
+    // After a failure, the last summary must not pass for the present.
+    page.daemonSummary = answer?.summary;
+    page.changed();
+  }
+}
+
 const partName = ({ part }) => (part === "begin" ? "beginning" : part.replace("-", " "));
 
 /** Return the pieces of a sentence about the times between the parts; none if they overlap. */

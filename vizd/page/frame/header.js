@@ -3,7 +3,7 @@ import { stopsWrites } from "../data/stake.js";
 import { formatClock, formatDate, longZoneName, zone, zoneName } from "../text/clocks.js";
 import { formatDuration } from "../text/numbers.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
-import { headlineOf, lastIncidentOf } from "./headline.js";
+import { capitalized, headlineOf, lastIncidentOf } from "./headline.js";
 
 /** The rough width of a character of the headline, and of all that is beside it. If it would not fit, it is smaller. */
 const CHARACTER_PX = 13;
@@ -80,7 +80,8 @@ export class Header {
     setText(byId("clock"), clock);
     const ofPresent = page.isPast ? "No data now" : `${word} ${clock}`.trim() || "No data";
     const warning = isStale ? ofPresent : page.scene.sourceNotes.sentences.join(" ");
-    setText(byId("past-mark"), [page.isPast && `The past: ${clock}`, warning].filter(Boolean).join(SEPARATOR));
+    const marks = [page.isPast && `The past: ${clock}`, page.criticalNow && `Now: ${page.criticalNow.title}`, warning];
+    setText(byId("past-mark"), marks.filter(Boolean).join(SEPARATOR));
     setAttribute(byId("clock"), "datetime", new Date(time.at).toISOString());
     const otherZone = zone.isUtc ? "the browser's time zone" : "UTC";
     setHidden(byId("zone"), !hasTime);
@@ -103,7 +104,7 @@ function drawSecondLine(parts) {
   const pieces = [];
   for (const [style, text] of parts) {
     if (pieces.length) pieces.push(SEPARATOR, [style, text]);
-    else pieces.push([style, text.charAt(0).toUpperCase() + text.slice(1)]);
+    else pieces.push([style, capitalized(text)]);
   }
   setPieces(byId("second"), ...pieces);
   setAttribute(byId("second"), "title", parts.map(([, text]) => text).join("\n"));

@@ -7,6 +7,7 @@ import { sortedBy } from "../data/lists.js";
 import { countStakes, hasAffected, stopsWrites } from "../data/stake.js";
 import { formatClock } from "../text/clocks.js";
 import { nodesText, writesText } from "../text/counts.js";
+import { inPageZone } from "../text/daemon-times.js";
 import { formatDuration } from "../text/numbers.js";
 import { silenceText } from "../text/on-call.js";
 import { SYMBOLS } from "../text/symbols.js";
@@ -78,7 +79,9 @@ function presentSilenceTexts(/** @type {Page} */ { time, silences }) {
 export const lastIncidentOf = (/** @type {Page} */ { summary, store }) =>
   summary?.last_incident ? store.incidents.get(summary.last_incident) : undefined;
 
-const withoutStop = (sentence) => sentence.replace(/\.$/, "");
+export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+export const withoutStop = (sentence) => sentence.replace(/\.$/, "");
 
 /**
  * A headline that claims nothing about the cluster.
@@ -146,12 +149,19 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
   return { symbol: symbolOf(summary, own), at, first: title, rest, affectsUsers, second, outage };
 }
 
-/** What is wrong with the file, the daemon or the connection. */
-function warningsOf(/** @type {Page} */ { time, degraded, isBlocked, isOutOfDate, summary }) {
+/** What is wrong with the daemon, such as a receiver that fails, unless the headline says it. */
+export function healthTexts(/** @type {Page} */ { time, degraded, summary }) {
   // These are always about the present, of which the headline may say the same.
   const isInRest = (reason) => summary.rest.toLowerCase().includes(reason.split(":")[0]);
   const isTold = (reason) => reason.startsWith(withoutStop(summary.title)) || isInRest(reason);
   const reasons = time.isLive ? degraded.filter((reason) => !isTold(reason)) : degraded.map((each) => `now: ${each}`);
+  return reasons.map((reason) => inPageZone(reason, [time.now]));
+}
+
+/** What is wrong with the file, the daemon or the connection. */
+function warningsOf(/** @type {Page} */ page) {
+  const { time, isBlocked, isOutOfDate } = page;
+  const reasons = healthTexts(page);
   const receivesByPolling = isBlocked && !isOutOfDate;
   if (!time.file) return receivesByPolling ? [...reasons, BLOCKED] : reasons;
   const warnings = [];

@@ -7,6 +7,7 @@ import { byId, element, onClick, setHidden, setText } from "../ui/dom.js";
 /** The daemon has no tokens with other characters. Some of those, such as `=`, would make `new WebSocket` throw. */
 const VALID_TOKEN = /^[A-Za-z0-9_-]+$/;
 const REFUSED = "That token was refused.";
+const KEPT_IS_REFUSED = "The daemon does not accept the token that this page has kept. It may have been changed.";
 
 export class Prompt {
   #dialog = /** @type {HTMLDialogElement} */ (byId("token"));
@@ -42,7 +43,8 @@ export class Prompt {
     }
     setText(this.#title, token.isRefused ? "This daemon asks for a token." : "Sign in with an operator’s token.");
     setHidden(this.#cancel, token.isRefused);
-    if (token.isRefused && token.get()) setText(this.#problem, REFUSED);
+    if (!token.isRefused || !token.get()) return;
+    setText(this.#problem, this.#entered === token.get() ? REFUSED : KEPT_IS_REFUSED);
   }
 
   /** The daemon has accepted the page's token, perhaps at a later try. */

@@ -25,14 +25,15 @@ export class Tab {
 
   draw() {
     const { page } = this;
-    const { time, summary } = page;
+    const { time, summary, criticalNow } = page;
     const isOld = (page.isDisconnected && time.isLive) || page.isRefused;
     const hasData = summary !== undefined && !isOld && !page.unrecorded;
     const state = hasData ? titlePrefix(time, summary) + summary.short : "No data";
-    const title = `${state} - ${page.stats?.cluster_name ?? "NoriKV"}`;
+    const ofPresent = criticalNow ? `${MARKS.critical}Now: ${criticalNow.short} · ` : "";
+    const title = `${ofPresent}${state} - ${page.stats?.cluster_name ?? "NoriKV"}`;
     if (document.title !== title) document.title = title;
     const icon = hasData ? iconOf(summary) : "nodata";
-    this.#drawIcon(icon);
+    this.#drawIcon(criticalNow ? iconOf(criticalNow) : icon);
   }
 
   #drawIcon(name) {

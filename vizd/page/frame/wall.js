@@ -23,7 +23,7 @@ import {
   showEach,
 } from "../ui/dom.js";
 import { measurer, shortNamesOf } from "../ui/fitted-names.js";
-import { headlineOf, requestsText, silenceTexts } from "./headline.js";
+import { capitalized, headlineOf, healthTexts, requestsText, silenceTexts, withoutStop } from "./headline.js";
 
 /** More nodes leave no room for the headline: only those with a problem are shown then. */
 const MAX_NODES = 6;
@@ -149,16 +149,19 @@ export class Wall {
   }
 
   #drawFooter(outage) {
-    const { summary, isDisconnected, scene } = this.page;
+    const { summary, isDisconnected, scene, time } = this.page;
     const responses = [...acknowledgementTexts(this.page), ...silenceTexts(this.page)].map((text) => `${text}.`);
+    const notes = [...scene.sourceNotes.sentences, ...responses, outage, summary?.also].filter(Boolean).join(" ");
+    // The headline of a stale daemon says what is wrong with it.
+    const reasons = summary && !summary.stale && !time.file ? healthTexts(this.page) : [];
+    const warnings = reasons.map((reason) => ["amber", `${capitalized(withoutStop(reason))}. `]);
     // In an old summary, "5 s ago" is no longer true, and a silence may have ended.
-    const notes = isDisconnected
-      ? ""
-      : [...scene.sourceNotes.sentences, ...responses, outage, summary?.also].filter(Boolean).join(" ");
-    setText(this.notes, notes);
+    const pieces = isDisconnected ? [] : [...warnings, notes];
+    setPieces(this.notes, ...pieces);
     setText(this.clock, clusterAndTime(this.page));
     const box = this.notes.parentNode;
-    this.#notesSize.get([notes, box.clientWidth, box.clientHeight], () => fitText(this.notes, box));
+    const inputs = [this.notes.textContent, box.clientWidth, box.clientHeight];
+    this.#notesSize.get(inputs, () => fitText(this.notes, box));
   }
 }
 

@@ -102,7 +102,9 @@ export function rowState(/** @type {Page} */ page, node, at) {
   const isLoading = page.isLoading || shown.isPending || (node.verdict === undefined && !page.hasHistory);
   const lookWithoutVerdict = page.isOutOfDate ? NOT_LOADED : LOADING;
   const look = isLoading ? lookWithoutVerdict : lookWithFault(shown);
-  const word = page.isOld && !isLoading ? pastWord(shown) : look.word;
+  // The word for a fault has no past tense, and it is what the user points for.
+  const isPointedVerdict = time.hover !== undefined && look === shown.look;
+  const word = (page.isOld || isPointedVerdict) && !isLoading ? pastWord(shown) : look.word;
   const age = problemAge(shown, look, time.hover ?? at);
   return { shown, glyph: look.glyph, word, style: look.colour || "word", age, isLoading };
 }
@@ -110,7 +112,7 @@ export function rowState(/** @type {Page} */ page, node, at) {
 /** While its fault at the pointer `isPending`, that is not known. */
 const isWell = (node) => node.verdict === "up" && !node.fault && !node.isPending;
 
-/** The word for a node in old data. */
+/** The word for a node in old data, or at the pointer. */
 function pastWord({ verdict, fault, look }) {
   // The words for faults, such as `disk hangs`, are in the present tense.
   if (verdict === "up") return fault ? "had a fault" : "was up";

@@ -5,6 +5,7 @@
 import { endOf, lasts } from "../data/incidents.js";
 import { hasAffected, stakeOf } from "../data/stake.js";
 import { formatClock, formatDateAndClock, zoneName } from "../text/clocks.js";
+import { inPageZone } from "../text/daemon-times.js";
 import { DAY_MS } from "../text/numbers.js";
 import { add, element, part, setAttribute, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
 import { manualAddress, manualLink } from "../ui/manual.js";
@@ -148,7 +149,7 @@ export class IncidentStory {
   }
 
   /** The newest advice, whatever time is shown: an earlier one may be wrong by now. */
-  #drawAdvice({ advice = [], cause, nodes }, { name }) {
+  #drawAdvice({ advice = [], cause, nodes, steps, from_ms: from }, { name }) {
     const { time, endLabel } = this.page;
     const asOf = time.file ? `as of ${endLabel} · ` : "";
     setHidden(this.advice.root, !advice.length);
@@ -157,7 +158,10 @@ export class IncidentStory {
     setText(this.lanes, `Show the lanes of ${name(nodes[0])}`);
     setAttribute(this.runbook, "href", `${manualAddress("runbook")}#${cause}`);
     const createRow = () => element("li", [element("span.text"), element("code")]);
-    showEach(this.adviceList, advice, createRow, (row, { text, command }) => setTexts(row, text, command ?? ""));
+    const nearMs = [from, ...steps.map((step) => step.at_ms)];
+    showEach(this.adviceList, advice, createRow, (row, { text, command }) =>
+      setTexts(row, inPageZone(text, nearMs), inPageZone(command ?? "", nearMs)),
+    );
   }
 
   /** The measurements that differ most from the minute before. */

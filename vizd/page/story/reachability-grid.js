@@ -31,7 +31,8 @@ export class ReachabilityGrid {
   }
 
   /** Show an answer of `/api/reachability`. The root must not be hidden. */
-  draw({ nodes, reports, sides }, /** @type {Model} */ model) {
+  draw({ nodes, reports, sides: numberedSides }, /** @type {Model} */ model) {
+    const sides = numberedSides.map((side) => this.page.nodeLabels.inOrder(side));
     const names = shortNamesOf(model);
     const order = sides.flat().map((id) => ({ id, label: model.name(id) }));
     const failed = new Set(reports.map((report) => `${report.from}/${report.to}`));

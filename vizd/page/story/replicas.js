@@ -31,7 +31,7 @@ export class Replicas {
     this.#refresh.runIfDue(() => this.#request(selection.shard), selection.shard, time);
 
     const { spanMs } = this.#loaded;
-    const nodes = replicasOf(shard);
+    const nodes = this.page.nodeLabels.inOrder(replicasOf(shard));
     const rows = nodes.map((node) => this.#describe(model, shard, node));
     const hasWatched = nodes.some((node) => model.byNode.get(node)?.isWatched);
     const note = spanMs && !hasWatched ? `last ${formatDuration(spanMs)}` : "";

@@ -61,7 +61,7 @@ export class ShardStory {
     const events = this.#events.filter((event) => event.at <= at);
     const { store } = this.page;
     const all = [
-      ...otherEvents(events, name),
+      ...otherEvents(events, name, this.page.nodeLabels),
       // Sorting keeps the order of lines with the same time, so the newest must come first here too.
       ...leaderChanges(store.clusterHistory, id, name).reverse(),
       ...stalls(store, id, name, at),
@@ -114,9 +114,9 @@ export function leaderText({ leader, term, since, mayBeOlder, candidates, change
 }
 
 /** Votes and moves. Votes for one candidate are one row. */
-function otherEvents(events, name) {
+function otherEvents(events, name, /** @type {NodeLabels} */ nodeLabels) {
   const others = events.filter(({ event }) => !LEADERSHIP.has(fieldsOf(event).kind));
-  return mergedLines(others, name);
+  return mergedLines(others, name, (nodes) => nodeLabels.inOrder(nodes));
 }
 
 /** The times up to `now` in which the shard had the verdict `stalled`, or one of its engines stalled. */

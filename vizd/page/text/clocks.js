@@ -36,6 +36,15 @@ export function formatDate(ms) {
 /** `2026-01-31 12:07:11` in the page's time zone. */
 export const formatDateAndClock = (ms) => (isKnown(ms) ? `${formatDate(ms)} ${formatClock(ms)}` : UNKNOWN);
 
+/** `2026-01-31T12:07:11+01:00` in the page's time zone, with `Z` for the offset 0. */
+export function formatIso(ms) {
+  if (!isKnown(ms)) return UNKNOWN;
+  const minutes = zone.isUtc ? 0 : -new Date(ms).getTimezoneOffset();
+  const hoursAndMinutes = [Math.trunc(minutes / 60), minutes % 60].map(Math.abs).map(padded).join(":");
+  const offset = `${minutes < 0 ? "-" : "+"}${hoursAndMinutes}`;
+  return `${formatDate(ms)}T${formatClock(ms)}${minutes ? offset : "Z"}`;
+}
+
 /** The start of the day of an instant, or of a day so many `days` earlier, in the page's time zone. */
 export function midnightBefore(ms, days = 0) {
   const hours = -24 * days;

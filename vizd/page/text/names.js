@@ -33,7 +33,7 @@ export const shortLabel = (label) => label.replace(/^node (?=\d+$)/, "");
 export function listText(labels) {
   if (labels.length === 1) return labels[0];
   const areNumbered = labels.every((label) => shortLabel(label) !== label);
-  const names = (areNumbered ? labels.map(shortLabel) : labels).toSorted(compareNatural);
+  const names = areNumbered ? labels.map(shortLabel) : labels;
   const text = `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
   return areNumbered ? `nodes ${text}` : text;
 }
