@@ -50,6 +50,11 @@ LIMITS = {
     "top": Limit("CPU time of a screen of vizctl top with 10,000 nodes", 5.0, "tests.cli.test_top.ScreenTests"),
     "first-data": Limit("until the page shows data", 1.0, "tests.page.test_live.OpeningTests"),
     "first-data-slow": Limit("the same with a round trip of 100 ms", 1.5, "tests.page.test_live.OpeningTests"),
+    "page-polls": Limit(
+        "until the page polls, if its socket hangs",
+        15.0,
+        "tests.page.test_sources.SourceTests.test_a_socket_that_hangs",
+    ),
     "notification": Limit("from a node's death to the message about it", 3.0, "tests.diagnosis.notify.test_service"),
     "alertmanager": Limit("from a page to the receiver of Alertmanager", 45.0, "tests.system.test_alertmanager"),
     "night": Limit("from the opening of a real incident to its message", 3.0, "tests.system.test_night"),

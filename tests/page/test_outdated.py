@@ -9,6 +9,7 @@ from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.select import Select
 
 from tests.support.events.decoded import event_json
+from tests.support.page.breaks import FAILS, HANGS, set_break, visit_with_break
 from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.processes.daemon import Daemon
@@ -128,6 +129,23 @@ class OldDataTests(ThreeNodesCase):
         self.assertNotIn("/s", page.run("return document.querySelector('#story').innerText"))
         page.press("e")
         page.wait_for("the table says so", lambda: "No new events have arrived since" in page.text(".event-status"))
+
+    def test_a_summary_from_a_request_does_not_stand_under_the_time_of_the_silent_stream(self) -> None:
+        page = self.open("/health")
+        # After a failure, the page asks for the incidents again at once, and not only after 30 s.
+        visit_with_break(page, f"http://127.0.0.1:{self.daemon.http_port}/", ["GET /api/incidents$"], FAILS)
+        page.wait_for("all is well", lambda: "are up" in page.part("headline") and page.text("#clock"))
+        set_break(page, [""], HANGS)
+        page.wait_for("it is stale", lambda: "has had no data" in page.part("headline"))
+        self.kill(3)
+        self.daemon.wait_until(lambda: "died" in self.daemon.get("/api/incidents")[1]["summary"]["title"])
+        silent_since = page.text("#clock")
+        page.run(RECORD_HEADERS)
+        set_break(page, ["SOCKET"], HANGS)
+        page.wait_for("the death is shown", lambda: "Node 3 died" in page.part("headline"))
+        with_death = [header for header in page.run("return [...headers]") if "Node 3 died" in header]
+        self.assertTrue(with_death)
+        self.assertEqual([header for header in with_death if silent_since in header], [])
 
     def test_an_earlier_time_says_why_it_is_grey_and_claims_nothing_beyond_the_log(self) -> None:
         oldest_ms = self.daemon.get("/api/stats")[1]["oldest_event_ms"]

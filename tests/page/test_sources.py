@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.durations import record_duration
 from tests.support.events.decoded import event_json
 from tests.support.page.breaks import CUT, FAILS, HANGS, click_impatiently, requested, set_break, visit_with_break
 from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
@@ -78,7 +79,7 @@ SOURCES = (
     Row("step", "time of the step", r"GET /api/incidents\?from=\d+&to=\d+&at="),
     Row("events", "table of events", r"GET /api/history\?types=-Wal"),
 )
-REASONS = {HANGS: "the daemon\u2019s answer is late", FAILS: "HTTP 502", CUT: "the answer is incomplete"}
+REASONS = {HANGS: "the answer is late", FAILS: "HTTP 502", CUT: "the answer is incomplete"}
 
 MAIN_SOCKET = r"SOCKET /ws/events\?json=true&max_kbps"
 TABLE_SOCKET = r"SOCKET /ws/events\?.*state=false"
@@ -259,7 +260,7 @@ class SourceTests(BreakCase):
         self.check("events", "/?events=true", fails=lambda: page.text(".event-status") == "Not loaded: HTTP 502")
         page.wait_for("it follows", lambda: "Following" in page.text(".event-status"))
 
-    def test_the_sockets(self) -> None:
+    def test_the_socket_of_the_table(self) -> None:
         page = self.page
         self.daemon = self.start_daemon()
         node = self.connect()
@@ -274,13 +275,36 @@ class SourceTests(BreakCase):
         set_break(page)
         page.wait_for("it follows again", lambda: "Following" in page.text(".event-status"))
 
-        for mode in (HANGS, CUT):
-            set_break(page, [MAIN_SOCKET], mode)
-            page.wait_for("it is stale", lambda: "has had no data" in page.part("headline"))
-        set_break(page, [MAIN_SOCKET, TABLE_SOCKET], FAILS)
-        page.wait_for("both poll", lambda: "every 2 s" in page.part("second") and "every 2 s" in page.part("events"))
+    def wait_for_polls(self) -> None:
+        page = self.page
+        page.wait_for("it polls", lambda: page.mode == "live" and "No WebSocket" in page.part("second"))
+
+    def test_the_socket_of_the_page_from_its_start(self) -> None:
+        page = self.page
+        for mode in REASONS:
+            visit_with_break(page, f"http://127.0.0.1:{self.daemon.http_port}/", [MAIN_SOCKET], mode)
+            self.wait_for_polls()
+            page.wait_for("it has the time and the incident", lambda: page.text("#clock") and page.find(".step"))
         set_break(page)
-        page.wait_for("it is live", lambda: page.mode == "live" and "every 2 s" not in page.part("second"))
+        page.wait_for("it streams", lambda: page.mode == "live" and "No WebSocket" not in page.part("second"))
+
+    def test_a_socket_that_hangs(self) -> None:
+        page = self.page
+        self.daemon = self.start_daemon()
+        first, second = self.connect(), self.connect(2, "node-2")
+        self.tell(first, alive(1), alive(2))
+        self.visit("/")
+        page.wait_for("all is well", lambda: "nodes are up" in page.part("headline") and page.text("#clock"))
+        set_break(page, [MAIN_SOCKET], HANGS)
+        broken_at = time.monotonic()
+        self.wait_for_polls()
+        record_duration("page-polls", time.monotonic() - broken_at)
+        second.close(0)
+        self.tell(first, event_json("Swim.Confirm", node=2), elected(1, 1))
+        page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 2 died"))
+        page.wait_for("so is the leader", lambda: page.leads("1", shard=1) and page.text("#live-word") == "Live")
+        set_break(page)
+        page.wait_for("it streams", lambda: page.mode == "live" and "No WebSocket" not in page.part("second"))
 
     def test_data_that_was_shown_gets_its_age_and_the_warning_stays_in_sight(self) -> None:
         page = self.page
@@ -328,6 +352,6 @@ class RequestOfUserTests(BreakCase):
         page.shown("#action [type=submit]").click()
         page.wait_for("it is acknowledged", lambda: page.text("#acknowledged"))
         self.check(REPORT, "#copy-report", "#notice")
-        self.check(FILE, "#save-file", "#notice", hanging="Waiting for the daemon")
+        self.check(FILE, "#save-file", "#notice", hanging="keeps waiting")
         page.shown("#copy-report").click()
         page.wait_for("it has the report", lambda: re.search("Report copied|run vizctl report", page.text("#notice")))

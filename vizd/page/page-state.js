@@ -59,6 +59,8 @@ export class PageState {
   degraded = [];
   /** Whether the statuses of the whole buffer have arrived. */
   hasHistory = false;
+  /** Whether a request of a visible part has waited long, or the user has cancelled it. */
+  hasLongWait = false;
   /** Whether the page is shown on a wall (`?wall`). */
   isWall = false;
   /** Whether the page's address is that of a file of the archive. */
@@ -120,9 +122,14 @@ export class PageState {
     return this.isDisconnected || this.freshness.lacksStatuses;
   }
 
+  /** Whether data that the page has requested may not arrive. No part then says that it is loading. */
+  get isStuck() {
+    return this.isOutOfDate || this.hasLongWait;
+  }
+
   /** What a part says in place of data that it has requested. */
   get loadingText() {
-    return this.isOutOfDate ? "Not loaded." : "Loading.";
+    return this.isStuck ? "Not loaded." : "Loading.";
   }
 
   /** Since when the daemon has stored no new events; undefined while it stores them. */
@@ -225,11 +232,12 @@ export class PageState {
   get receivedAt() {
     const { time, freshness } = this;
     if (time.file) return time.now;
+    const daemonTime = (at) => time.now - (performance.now() - at);
+    if (freshness.lacksStatuses && !this.isDisconnected) return daemonTime(freshness.statusesAt);
     const streamedAt = freshness.interruptedAt ?? this.connection?.receivedAt ?? 0;
-    const summaryAt = Math.max(streamedAt, freshness.polledAt);
-    const lacksOnlyStatuses = freshness.lacksStatuses && !this.isDisconnected;
-    const receivedAt = lacksOnlyStatuses ? freshness.statusesAt : summaryAt;
-    return time.now - (performance.now() - receivedAt);
+    const receivedAt = daemonTime(Math.max(streamedAt, freshness.summaryAnsweredAt));
+    // A stale stream can still deliver a summary. That is at least as new as the statuses that it counts.
+    return Math.max(receivedAt, this.store.incidents.summary?.at_ms ?? -Infinity);
   }
 
   /** The label at the right end of an axis. */

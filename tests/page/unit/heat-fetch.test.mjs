@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { get } from "../../../vizd/page/net/api.js";
 import { joinedHeat } from "../../../vizd/page/storage/heat-join.js";
 import { HeatFetch } from "../../../vizd/page/storage/window-fetch.js";
 
@@ -50,30 +49,4 @@ test("a live page asks for the new steps, and for the whole map after ten steps"
     heat.isCurrent = true;
   }
   assert.deepEqual(queries, ["?from=0", "?from=10000&step_ms=5000&metric=fsyncs", "?from=0"]);
-});
-
-test("a request for the past waits while the daemon is alive, and no longer", async (context) => {
-  context.mock.timers.enable({ apis: ["setTimeout"] });
-  let isAlive = true;
-  globalThis.document = { baseURI: "http://127.0.0.1/" };
-  globalThis.fetch = (url, { signal }) =>
-    new Promise((resolve, reject) => {
-      signal.addEventListener("abort", () => reject(signal.reason));
-      // A proxy answers in place of the dead daemon.
-      if (url.pathname === "/health") resolve({ json: () => ({ status: isAlive ? "ok" : 503 }) });
-    });
-  const failed = [];
-  get("api/state", { at: 1 }).catch(() => failed.push("past"));
-  get("api/state").catch(() => failed.push("present"));
-  const pass = async (seconds) => {
-    for (let second = 0; second < seconds; second++) {
-      context.mock.timers.tick(1_000);
-      await new Promise(setImmediate);
-    }
-  };
-  await pass(60);
-  assert.deepEqual(failed, ["present"]);
-  isAlive = false;
-  await pass(15);
-  assert.deepEqual(failed, ["present", "past"]);
 });

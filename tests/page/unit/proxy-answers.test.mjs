@@ -81,7 +81,7 @@ test("an answer that was under way at the start of a new log is dropped, and req
   assert.deepEqual([isApplied, isRepeated], [false, true]);
 });
 
-test("WebSockets count as blocked until one opens, also while the daemon is down", async () => {
+test("WebSockets count as blocked until one works, also while the daemon is down", async () => {
   const detector = new BlockDetector();
   answerWith(Response.json({ statuses: [] }));
   for (let sockets = 0; sockets < 3; sockets++) {
@@ -91,7 +91,27 @@ test("WebSockets count as blocked until one opens, also while the daemon is down
   detector.socketFailed();
   assert.equal(detector.isBlocked, true);
   detector.socketOpened();
+  assert.equal(detector.isBlocked, true);
+  detector.socketWorks();
   assert.equal(detector.isBlocked, false);
+});
+
+test("a silent socket counts as blocked only if the daemon keeps answering, and not as both return", async (context) => {
+  let now = performance.now();
+  context.mock.method(performance, "now", () => now);
+  const detector = new BlockDetector();
+  answerWith(Response.json({ statuses: [] }));
+  const isBlockedAfter = async (ms, isAnswered) => {
+    now += ms;
+    if (isAnswered) await getStatuses();
+    detector.socketIsSilent();
+    return detector.isBlocked;
+  };
+  assert.equal(await isBlockedAfter(0, true), false);
+  assert.equal(await isBlockedAfter(60_000, false), false);
+  assert.equal(await isBlockedAfter(1_000, true), false);
+  assert.equal(await isBlockedAfter(5_000, false), false);
+  assert.equal(await isBlockedAfter(1_000, true), true);
 });
 
 test("the table of events shows a proxy's refusal, and reads the log again", async (context) => {

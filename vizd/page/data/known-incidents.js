@@ -47,7 +47,7 @@ export class Incidents {
   /**
    * Wait for `request`, a promise of `/api/incidents` about the present, and take its incidents. Those that the stream
    * has sent meanwhile are newer, and stay. If the stream is current, its summary and open incidents stay as well,
-   * because they describe one instant.
+   * because they describe one instant. Returns whether the answer has replaced the summary.
    * @param {() => boolean} isStreaming whether the stream's messages arrive without a long delay
    */
   async load(request, isStreaming) {
@@ -74,6 +74,7 @@ export class Incidents {
       this.summary = summary;
       this.#answeredAt = summary?.at_ms;
     }
+    return !isStreamCurrent;
   }
 
   /** Take a summary or an incident of the stream. While the stream is behind an answer, that answer stays. */

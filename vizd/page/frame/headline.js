@@ -13,8 +13,7 @@ import { silenceText } from "../text/on-call.js";
 import { SYMBOLS } from "../text/symbols.js";
 
 const NO_DATA = "nodata";
-const BLOCKED =
-  "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
+const BLOCKED = "No WebSocket (ws/events) delivers data, but HTTP works: check the proxy. New data arrives every 2 s.";
 const INFERRED = "this file has no verdicts: these are inferred from its events";
 /** More silences would fill the screen of a phone, and make the type of the wall too small. */
 const MAX_SILENCES = 2;
@@ -50,6 +49,7 @@ function headlineOfShownTime(/** @type {Page} */ page) {
   if (page.isDisconnected && time.isLive) return disconnectedHeadline(page);
   if (!summary && !time.isLive && page.isOutOfDate) return unloadedHeadline(page);
   if (!summary && time.isLive) return withoutData("Connecting to the daemon.");
+  if (!summary && page.hasLongWait) return withoutData(`${formatClock(time.at)} is not loaded.`);
   if (!summary) return withoutData(`Loading ${formatClock(time.at)}.`);
   if (page.unrecorded) return unrecordedHeadline(page.unrecorded);
   // A click leads to the list of silences, which only a daemon has. A button could not be cut at the line's end.
@@ -115,7 +115,7 @@ function unloadedHeadline(/** @type {Page} */ page) {
 /** Why the statuses are out of date although the summary is not, without a full stop; else an empty string. */
 export function requestsText(/** @type {Page} */ { freshness, isOutOfDate, isDisconnected }) {
   if (!isOutOfDate || isDisconnected) return "";
-  if (!freshness.statusesError) return "Nodes and shards are out of date: the daemon’s answer is late";
+  if (!freshness.statusesError) return "Nodes and shards are out of date: the answer is late";
   return `Nodes and shards are out of date: ${freshness.statusesError}. If a login has expired, reload the page`;
 }
 

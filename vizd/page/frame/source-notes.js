@@ -1,7 +1,11 @@
-/** Says which sources of data are overdue, since when, and why, and hatches the views that depend on them. */
+/**
+ * Says which sources of data are overdue, since when, and why, and hatches the views that depend on them. It lets the
+ * user repeat or cancel those of their requests that have waited long.
+ */
 import { excuseSources, unansweredSources } from "../net/sources.js";
 import { formatClock } from "../text/clocks.js";
-import { setAttribute } from "../ui/dom.js";
+import { byId, setAttribute } from "../ui/dom.js";
+import { WaitButtons } from "../ui/wait-buttons.js";
 
 const MARK = "data-overdue";
 
@@ -12,9 +16,23 @@ export class SourceNotes {
   /** One for each reason; none while all is well. */
   sentences = [];
   #marked = new Set();
+  /** The sources that the sentences name. */
+  #overdue = [];
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
+    const forAllWaits = (act) => () => {
+      this.#longWaits.forEach(act);
+      page.invalidate();
+    };
+    this.buttons = new WaitButtons(byId("source-wait"), {
+      repeat: forAllWaits((wait) => wait.repeat()),
+      cancel: forAllWaits((wait) => wait.cancel()),
+    });
+  }
+
+  get #longWaits() {
+    return this.#overdue.flatMap((source) => source.longWait ?? []);
   }
 
   /** Before each full frame. */
@@ -23,7 +41,10 @@ export class SourceNotes {
     if (this.page.isOutOfDate) excuseSources();
     const isNeeded = ({ kind }) => !kind.view || shownElements(kind.view).length > 0;
     const overdue = unansweredSources().filter((source) => source.isOverdue && isNeeded(source));
+    this.#overdue = overdue;
     this.sentences = this.#describe(overdue);
+    this.buttons.draw(this.#longWaits);
+    this.page.hasLongWait = this.#longWaits.length > 0;
 
     const marked = new Set(overdue.flatMap(({ kind }) => (kind.isMarked ? shownElements(kind.view) : [])));
     for (const view of [...this.#marked, ...marked]) setAttribute(view, MARK, marked.has(view));

@@ -1,13 +1,10 @@
-/** HTTP requests to the daemon, with their timeout and the token. `requests.js` helps views to repeat them. */
+/** HTTP requests to the daemon, with the token. `wait.js` has their limits, and `requests.js` helps to repeat them. */
 import { canCheck, isFromDaemon, isIncidentFile, isReport } from "./answer-check.js";
 import { token } from "./token.js";
+import { SILENCE_MS, Wait } from "./wait.js";
 
-/** A request fails if no data arrives for this time. A long answer on a slow link can take any time. */
-const SILENCE_MS = 15_000;
-/** A request for the past can wait in a queue. Meanwhile, the page checks this often that the daemon is alive. */
-const CHECK_EVERY_MS = 5_000;
-/** The wait ends after this many checks, which is 10 minutes, because the connection may have broken unnoticed. */
-const MAX_CHECKS = 120;
+/** The paths whose requests can wait in a queue of the daemon, which sends nothing meanwhile. */
+const COSTLY_PATH = /^api\/(history|state|shards|storage.*|incidents\/[^/]*\/file)$/;
 /** As in the daemon, a range that has ended this long ago is about the past. */
 const PRESENT_MS = 5_000;
 /** The daemon's error codes after which a view does not repeat its request. Others can end with a restart. */
@@ -64,14 +61,17 @@ export function dropAnswers() {
 /**
  * GET `path`, relative to the page, with the parameters that are not undefined. Throws ApiError, or AbortError if
  * `signal` aborts.
+ * @param {{signal?: AbortSignal, onLong?: (wait: Wait) => void}} options a request about the past is patient if it has
+ *   `onLong`, which has to offer the wait to the user
  */
-export async function get(path, parameters = {}, signal = undefined) {
+export async function get(path, parameters = {}, options = {}) {
   const read = async (response, headersAt) => {
     const clockOffsetMs = Date.parse(response.headers.get("Date")) - headersAt;
     return { answer: await response.json(), clockOffsetMs };
   };
   const dropsBefore = drops;
-  const { answer, clockOffsetMs } = await request(path, read, { parameters, signal });
+  const onLong = isAboutThePast(parameters) ? options.onLong : undefined;
+  const { answer, clockOffsetMs } = await request(path, read, { parameters, signal: options.signal, onLong });
   if (drops !== dropsBefore) throw new DroppedAnswer();
   if (!canCheck(path)) return answer;
   if (!isFromDaemon(path, answer)) throw foreignAnswer();
@@ -116,11 +116,11 @@ export async function getReport(id) {
 
 /**
  * GET the file of an incident, save it, and return its name, which includes the `part` of a long incident. `progress`
- * gets the bytes so far, and `waiting` is called while the daemon is alive but sends none. Throws ApiError.
+ * gets the bytes so far, and `signal` and `onLong` are as for `get`. Throws as that does.
  */
-export async function downloadFile(id, { part = undefined, progress, waiting }) {
+export async function downloadFile(id, { part = undefined, progress, signal, onLong }) {
   const read = async (response) => ({ headers: response.headers, blob: await response.blob() });
-  const options = { parameters: { part }, progress, waiting };
+  const options = { parameters: { part }, progress, signal, onLong };
   const { headers, blob } = await request(`api/incidents/${id}/file`, read, options);
   if (!(await isIncidentFile(blob))) throw foreignAnswer();
   const name = /filename="(.+?)"/.exec(headers.get("Content-Disposition"))?.[1] ?? "incident.vizd";
@@ -169,38 +169,38 @@ async function request(path, read, options = {}) {
 /**
  * Request `path`, and return what `read` makes of the response and the time at which its headers arrived.
  * @param {{parameters?: object, method?: string, body?: string, sentToken?: string, signal?: AbortSignal,
- *   progress?: (bytes: number) => void, waiting?: () => void}} options
+ *   progress?: (bytes: number) => void, onLong?: (wait: Wait) => void}} options
  */
 async function send(path, read, options = {}) {
-  const { parameters = {}, method, body, sentToken = token.get(), signal, progress, waiting } = options;
+  const { parameters = {}, method, body, sentToken = token.get(), signal, progress, onLong } = options;
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
   // Not `Authorization`, which a proxy may need for its own password.
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
   if (body) headers["Content-Type"] = "application/json";
-  const silence = new SilenceTimeout(waiting !== undefined || isAboutThePast(parameters), waiting);
-  const abortSignal = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
+  const wait = new Wait(onLong && { isDaemonAlive, onLong, mayBeQueued: COSTLY_PATH.test(path) });
   const arrived = (bytes) => {
-    silence.restart();
+    wait.dataArrived();
     progress?.(bytes);
   };
-  let response;
-  let refusal;
-  try {
-    response = await fetch(url, { method, body, headers, signal: abortSignal, cache: "no-store" });
-    const headersAt = performance.now();
-    if (response.ok) return await read(await receiveAll(response, arrived), headersAt);
-    refusal = await errorOf(response);
-  } catch (error) {
-    if (signal?.aborted) throw error;
-    if (silence.signal.aborted) throw new ApiError(0, `no data has arrived for ${SILENCE_MS / 1_000} s`);
-    if (response) throw new ApiError(0, "the answer is incomplete, or not from the daemon");
-    throw new ApiError(0, "the daemon can’t be reached");
-  } finally {
-    silence.stop();
-  }
-  const message = refusal.message ?? `HTTP ${response.status}`;
-  throw new ApiError(errorStatus(response, refusal), message, refusal.code, response.headers.get("Retry-After") ?? 1);
+  const sendOnce = async (signalOfTry) => {
+    let response;
+    let refusal;
+    try {
+      response = await fetch(url, { method, body, headers, signal: signalOfTry, cache: "no-store" });
+      const headersAt = performance.now();
+      if (response.ok) return await read(await receiveAll(response, arrived), headersAt);
+      refusal = await errorOf(response);
+    } catch (error) {
+      if (signal?.aborted) throw error;
+      if (wait.hasTimedOut) throw new ApiError(0, `no data has arrived for ${SILENCE_MS / 1_000} s`);
+      if (response) throw new ApiError(0, "the answer is incomplete, or not from the daemon");
+      throw new ApiError(0, "the daemon can’t be reached");
+    }
+    const message = refusal.message ?? `HTTP ${response.status}`;
+    throw new ApiError(errorStatus(response, refusal), message, refusal.code, response.headers.get("Retry-After") ?? 1);
+  };
+  return wait.run(sendOnce, signal);
 }
 
 /** Whether a request has the time `at`, or a range that has ended. Others must fail soon, or a live view would stand. */
@@ -217,42 +217,6 @@ async function isDaemonAlive(signal) {
     return ["ok", "degraded", "unhealthy"].includes(status);
   } catch {
     return false;
-  }
-}
-
-/** Aborts its `signal` `SILENCE_MS` after it was made or last restarted, or after the last sign of life of the daemon. */
-class SilenceTimeout {
-  #controller = new AbortController();
-  #timer;
-  /** The timer of the next check of the daemon. A check is void if this has changed during it. */
-  #checkTimer;
-  signal = this.#controller.signal;
-
-  /** If `mayWait`, the daemon is checked during a silence, and `waiting` is called each time it is alive. */
-  constructor(mayWait, waiting) {
-    this.maxChecks = mayWait ? MAX_CHECKS : 0;
-    this.waiting = waiting;
-    this.restart();
-  }
-
-  restart(checksLeft = this.maxChecks) {
-    this.stop();
-    this.#timer = setTimeout(() => this.#controller.abort(), SILENCE_MS);
-    if (checksLeft) this.#checkTimer = setTimeout(() => this.#check(checksLeft), CHECK_EVERY_MS);
-  }
-
-  async #check(checksLeft) {
-    const checkTimer = this.#checkTimer;
-    const isAlive = await isDaemonAlive(this.signal);
-    if (!isAlive || checkTimer !== this.#checkTimer) return;
-    this.restart(checksLeft - 1);
-    this.waiting?.();
-  }
-
-  stop() {
-    clearTimeout(this.#timer);
-    clearTimeout(this.#checkTimer);
-    this.#checkTimer = undefined;
   }
 }
 

@@ -47,7 +47,7 @@ export class Connection {
   /**
    * @param {URLSearchParams} query of ws/events, without a position.
    * @param {{message: Function, status: Function}} on `message(message, receivedAt)` is called for each message, and
-   *   `status()` when the stream ends, becomes stale or current, and while it waits for a retry.
+   *   `status()` when the stream ends, becomes stale, blocked or current, and while it waits for a retry.
    * @param {string} [position] that of an earlier connection, to continue its stream.
    */
   constructor(query, on, position = undefined) {
@@ -62,7 +62,7 @@ export class Connection {
     return this.isOpen && !this.isStale;
   }
 
-  /** Whether WebSockets have failed while the daemon answered requests, and none has opened since. */
+  /** Whether WebSockets have failed or been silent while the daemon answered requests, and none has worked since. */
   get isBlocked() {
     return this.#blockDetector.isBlocked;
   }
@@ -120,6 +120,7 @@ export class Connection {
     if (!this.#pings.isAwaitingPong) {
       this.receivedAt = now;
       this.#tries = 0;
+      this.#blockDetector.socketWorks();
       this.#setStale(false);
     }
     this.#repeats.note(message);
@@ -132,8 +133,18 @@ export class Connection {
   }
 
   #tick() {
+    if (!this.isCurrent) this.#noteSilence();
     if (this.#socket) this.#checkSocket();
     else if (this.retryAt !== undefined) this.#retryIfDue();
+  }
+
+  #noteSilence() {
+    if (this.isBlocked) return;
+    this.#blockDetector.socketIsSilent();
+    if (!this.isBlocked) return;
+    // The first socket is not stale yet if its handshake hangs.
+    this.isStale = true;
+    this.on.status();
   }
 
   #retryIfDue() {

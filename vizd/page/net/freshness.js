@@ -17,6 +17,8 @@ export class Freshness {
   interruptedAt;
   /** When the summary and the statuses were last requested together with success. */
   polledAt = -Infinity;
+  /** When the page last took its summary from an answer, in place of the stream's. */
+  summaryAnsweredAt = -Infinity;
   /** When the statuses were last received. */
   statusesAt;
   /** Why the last request for the statuses has failed; undefined: it has not. */

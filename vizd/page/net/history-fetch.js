@@ -59,7 +59,7 @@ export class HistoryFetch {
     }
     const batches = await fetchMoves(from);
     // The state has the moves that were under way. It is that of the first batch, because an earlier one may be gone.
-    const state = batches[0] && (await get("api/state", { at: batches[0].window_end, types: "shard" }));
+    const state = batches[0] && (await this.#source.get("api/state", { at: batches[0].window_end, types: "shard" }));
     page.store.replaceHistory(await this.#caughtUp(cluster), state?.events ?? [], batches);
     page.hasHistory = true;
     // The answer for a row of the table depends on the verdicts.

@@ -26,6 +26,9 @@ export class PastFetch {
   async fetch() {
     const { page } = this;
     const { time } = page;
+    // A request that hangs must not outlast the time that it is about.
+    if (time.instant !== page.visit?.step.at_ms) this.#stepRequest.cancel();
+    if (time.isLive) for (const request of [this.#incidentsRequest, this.#reachabilityRequest]) request.cancel();
     if (time.isLive || !time.isKnown) return;
     const at = time.atParameter;
     const { row } = page.events;

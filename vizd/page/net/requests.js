@@ -2,7 +2,7 @@
  * For views that request their own data. The user can move faster than answers arrive, so `Latest` drops the outdated
  * ones. `Refresh` decides when to ask again.
  */
-import { ApiError, get } from "./api.js";
+import { ApiError } from "./api.js";
 import { RETRY_MS, Source } from "./sources.js";
 
 /** A series of requests in which each one cancels the previous one. */
@@ -49,7 +49,7 @@ export class Latest {
     this.#controller = controller;
     this.isWaiting = true;
     try {
-      const answer = await this.source.track(() => get(path, parameters, controller.signal));
+      const answer = await this.source.track(() => this.source.get(path, parameters, controller.signal));
       return controller === this.#controller ? answer : undefined;
     } catch (error) {
       if (controller !== this.#controller) return undefined;

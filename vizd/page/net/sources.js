@@ -3,7 +3,7 @@
  * shows those that are overdue. `freshness.js` decides when the whole page is out of date. All times are by
  * `performance.now()`.
  */
-import { ApiError, DroppedAnswer } from "./api.js";
+import { ApiError, DroppedAnswer, get } from "./api.js";
 
 /** A request is repeated this soon after a temporary error, whatever its usual interval. */
 export const RETRY_MS = 2_000;
@@ -68,6 +68,8 @@ export class Source {
   error;
   /** When the first request without an answer was sent. */
   askedAt;
+  /** @type {import("./wait.js").Wait} that of its last request that has waited long */
+  #wait;
   #runningCount = 0;
   #endedAt = -Infinity;
 
@@ -98,6 +100,16 @@ export class Source {
     }
   }
 
+  /** As `get` of `api.js`, for a request within `track`. One about the past is patient, and may become the `longWait`. */
+  get(path, parameters, signal = undefined) {
+    return get(path, parameters, { signal, onLong: (wait) => (this.#wait = wait) });
+  }
+
+  /** The wait that the user can repeat or cancel; undefined: there is none. */
+  get longWait() {
+    return this.#wait?.isLong ? this.#wait : undefined;
+  }
+
   /** No answer is awaited any more. */
   forget() {
     this.askedAt = undefined;
@@ -110,12 +122,14 @@ export class Source {
   }
 
   get isOverdue() {
+    if (this.longWait) return true;
     return performance.now() - this.askedAt >= OVERDUE_MS + (this.kind.usualMs ?? 0);
   }
 
   /** Why there is no answer. */
   get reason() {
-    return this.error?.message ?? "the daemon’s answer is late";
+    if (this.longWait?.isCancelled) return "cancelled";
+    return this.error?.message ?? "the answer is late";
   }
 }
 

@@ -8,6 +8,8 @@ const COMPLETE_EVERY_MS = 30_000;
 export class SparesFetch {
   #latest = new Latest("spares");
   #refresh = new Refresh(COMPLETE_EVERY_MS, this.#latest);
+  /** The shown time of the last request. */
+  #instant;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -16,7 +18,8 @@ export class SparesFetch {
   runIfDue() {
     const { summary, time, store, isWall } = this.page;
     // In a large cluster, the summary can change faster than answers arrive.
-    if (!summary || isWall || this.#latest.isWaiting) return;
+    const isOnItsWay = this.#latest.isWaiting && (time.isPlaying || time.instant === this.#instant);
+    if (!summary || isWall || isOnItsWay) return;
     const isLacking = summary.severity || store.spares?.fewest < store.spares?.of;
     this.#refresh.everyMs = isLacking ? LACKING_EVERY_MS : COMPLETE_EVERY_MS;
     this.#refresh.runIfDue(() => this.#fetch(), `${summary.at_ms}/${summary.short}`, time);
@@ -24,7 +27,10 @@ export class SparesFetch {
 
   async #fetch() {
     const { page } = this;
+    this.#instant = page.time.instant;
     const answer = await this.#latest.ask("api/spares", { at: page.time.atParameter });
+    // A newer request has replaced this one.
+    if (this.#latest.isWaiting) return;
     // After an error, the counts of another time must not stay.
     page.store.spares = answer;
     page.changed();

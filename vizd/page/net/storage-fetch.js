@@ -31,7 +31,7 @@ export class StorageFetch {
   whyMissing(node) {
     const request = this.#requests.get(node);
     if (this.#isTooEarly || request?.error?.code === GONE) return "not stored";
-    return request?.failureText ?? (this.page.isOutOfDate ? "not loaded" : "loading");
+    return request?.failureText ?? (this.page.isStuck ? "not loaded" : "loading");
   }
 
   get #isTooEarly() {

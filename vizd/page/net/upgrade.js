@@ -1,9 +1,9 @@
 /** Loads the page again when the daemon serves another version of it. A wall would otherwise keep its old one. */
 import { urlOf } from "./api.js";
+import { SILENCE_MS } from "./wait.js";
 
 const FILES = ["static/main.min.js", "static/main.min.css"];
 const FILE_TYPES = /javascript|css/;
-const TIMEOUT_MS = 15_000;
 const FORM_CHECK_MS = 2_000;
 
 /** The ETags of `FILES` at the first call, which stand for the version that is running. */
@@ -29,7 +29,7 @@ function reloadWithoutForm() {
 /** The ETag of a file, which is a hash of its content; nothing if the daemon does not answer. */
 async function tagOf(path) {
   try {
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const signal = AbortSignal.timeout(SILENCE_MS);
     const response = await fetch(urlOf(path, ""), { method: "HEAD", signal, cache: "no-store" });
     // The sign-in page of a proxy can have an ETag too. A reload would show that page, and never return from it.
     const type = response.headers.get("Content-Type");

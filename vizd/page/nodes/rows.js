@@ -100,7 +100,7 @@ export function rowState(/** @type {Page} */ page, node, at) {
   const { readouts, time } = page;
   const shown = readouts.find(({ id }) => id === node.id) ?? node;
   const isLoading = page.isLoading || shown.isPending || (node.verdict === undefined && !page.hasHistory);
-  const lookWithoutVerdict = page.isOutOfDate ? NOT_LOADED : LOADING;
+  const lookWithoutVerdict = page.isStuck ? NOT_LOADED : LOADING;
   const look = isLoading ? lookWithoutVerdict : lookWithFault(shown);
   // The word for a fault has no past tense, and it is what the user points for.
   const isPointedVerdict = time.hover !== undefined && look === shown.look;

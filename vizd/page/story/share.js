@@ -2,12 +2,19 @@
 import { lastIncidentOf } from "../frame/headline.js";
 import { ApiError, downloadFile, getReport } from "../net/api.js";
 import { archivedFile } from "../net/page-path.js";
+import { SILENCE_MS } from "../net/wait.js";
 import { formatBytes } from "../text/numbers.js";
 import { byId, copyText, onClick, setAttribute } from "../ui/dom.js";
 import { notice } from "../ui/notice.js";
+import { WaitButtons } from "../ui/wait-buttons.js";
+
+const WAITING = `No data of the file has arrived for ${SILENCE_MS / 1_000} s. The page keeps waiting.`;
 
 export class Share {
-  #isSaving = false;
+  /** @type {AbortController} that of the download; undefined: there is none */
+  #download;
+  /** @type {import("../net/wait.js").Wait} its wait, once that has been long */
+  #wait;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -15,6 +22,10 @@ export class Share {
     onClick(byId("copy-report"), () => this.copyReport());
     onClick(byId("copy-link"), () => this.copyLink());
     onClick(byId("save-file"), () => this.saveFile());
+    this.waitButtons = new WaitButtons(byId("save-wait"), {
+      repeat: () => this.#repeatDownload(),
+      cancel: () => this.#download?.abort(),
+    });
     document.addEventListener("click", ({ target }) => {
       const isMenuButton = target === this.menu.firstElementChild;
       if (!isMenuButton) this.close();
@@ -68,20 +79,39 @@ export class Share {
   /** Save the events around the incident as a file. */
   async saveFile() {
     const incident = this.#incident;
-    if (!incident || this.#isSaving) return;
-    this.#isSaving = true;
-    const showProgress = (bytes) => notice(`Loading the events: ${formatBytes(bytes)}.`, { stays: true });
-    const showWaiting = () => notice("Waiting for the daemon, which is busy.", { stays: true });
-    showProgress(0);
+    if (!incident || this.#download) return;
+    this.#download = new AbortController();
+    const { signal } = this.#download;
+    const progress = (bytes) => this.#showProgress(bytes);
+    const onLong = (wait) => {
+      this.#wait = wait;
+      this.waitButtons.draw([wait]);
+      notice(WAITING, { stays: true });
+    };
+    progress(0);
     try {
       await this.#attempt("Not saved", async () => {
         const part = archivedFile()?.part;
-        const name = await downloadFile(incident.id, { part, progress: showProgress, waiting: showWaiting });
+        const name = await downloadFile(incident.id, { part, progress, signal, onLong });
         return `Saved as ${name}.`;
       });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      notice("Not saved: cancelled");
     } finally {
-      this.#isSaving = false;
+      this.#download = undefined;
+      this.waitButtons.draw([]);
     }
+  }
+
+  #repeatDownload() {
+    this.#wait.repeat();
+    this.#showProgress(0);
+  }
+
+  #showProgress(bytes) {
+    this.waitButtons.draw([]);
+    notice(`Loading the events: ${formatBytes(bytes)}.`, { stays: true });
   }
 
   /** Show the text that `act` returns, or why its request has failed. */

@@ -1,0 +1,18 @@
+/** The buttons with which the user repeats or cancels requests that have waited long. */
+import { add, onClick, setHidden } from "./dom.js";
+
+export class WaitButtons {
+  /** @param {{repeat: () => void, cancel: () => void}} on */
+  constructor(root, on) {
+    this.root = root;
+    onClick(add(root, "button.button.repeat", "Try again"), on.repeat);
+    this.cancel = onClick(add(root, "button.button.cancel", "Cancel"), on.cancel);
+  }
+
+  /** @param {import("../net/wait.js").Wait[]} waits those that are long */
+  draw(waits) {
+    const areCancelled = waits.every((wait) => wait.isCancelled);
+    setHidden(this.root, !waits.length);
+    setHidden(this.cancel, areCancelled);
+  }
+}
