@@ -47,13 +47,14 @@ class NotifiedTests(PageTestCase):
         self.pager.titles(2)
         page = self.open()
         page.wait_for("it has failed", lambda: "has not reached <b>Pager</b>" in page.text(".notified"))
-        first_page = rf"^Paged <b>Pager</b> at {_CLOCK}\. .*The page “CRITICAL: Nodes 2 and 3 [^”]*” "
-        self.assertRegex(page.text(".notified"), rf"{first_page}.*has not reached <b>Pager</b> \(first tried at ")
+        paged = rf"^Paged <b>Pager</b> at {_CLOCK}\. "
+        about_outage = rf"\(first tried at {_CLOCK}\)[^“]*: “CRITICAL: [^”]*2[^”]*”"
+        self.assertRegex(page.text(".notified"), rf"{paged}.*has not reached <b>Pager</b> {about_outage}")
         self.assertIn("has not reached line 2 (JSON)", page.text(".notified"))
 
         self.pager.status = 200
         page.wait_for("it came late", lambda: "reached <b>Pager</b> late" in page.text(".notified"))
-        self.assertRegex(page.text(".notified"), rf"{first_page}.*late, at {_CLOCK} \(first tried at {_CLOCK}\)")
+        self.assertRegex(page.text(".notified"), rf"{paged}.*late, at {_CLOCK} {about_outage}")
 
     def test_the_wall_warns_of_a_failing_receiver(self) -> None:
         self.daemon.wait_until(lambda: self.daemon.get("/health")[1]["status"] == "degraded")

@@ -14,17 +14,17 @@ function textOf(...items) {
 }
 
 test("a later page that arrives does not hide one that has failed", () => {
-  const failed = "The page “T1” has not reached Pager (first tried at 00:00:01).";
+  const failed = "This page has not reached Pager (first tried at 00:00:01): “T1”";
   assert.equal(textOf({}, { result: "failed" }, {}), `Paged Pager at 00:00:00 and 00:00:02. ${failed}`);
 });
 
 test("a page that only some recipients have got does not count as sent", () => {
   const text = textOf({ reason: "not all recipients have got it" });
-  assert.equal(text, "The page “T0” reached only some recipients of Pager, at 00:00:00.");
+  assert.equal(text, "This page reached only some recipients of Pager, at 00:00:00: “T0”");
 });
 
 test("many pages are counted", () => {
   assert.equal(textOf({}, {}, {}), "Paged Pager 3 times from 00:00:00 to 00:00:02.");
   const text = textOf(...Array(5).fill({ result: "failed" }));
-  assert.match(text, /^The page “T2” .* Earlier ones that failed or came late: 2\.$/);
+  assert.match(text, /^[^“]*“T2” .* Earlier ones that failed or came late: 2\.$/);
 });

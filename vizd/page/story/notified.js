@@ -56,10 +56,10 @@ export function piecesOf({ notifications, remark, not_recorded: notRecorded }) {
   const pieces = [
     ["", sentence("Paged", reached(isPage))],
     ["", sentence("Sent a message to", reached(isMessage))],
-    ...troubleSentences(pages).map((text) => ["amber", `${text} `]),
     ["", sentence("A page was held back by", reasons(isPage))],
     ["", sentence("A message was held back by", reasons(isMessage))],
     ["", remark ?? ""],
+    ...troublePieces(pages),
   ];
   return pieces.filter(([, text]) => text);
 }
@@ -81,17 +81,19 @@ function arrivalsText(items) {
   return items.length > 1 ? `${receiver} at ${first} and ${last}` : `${receiver} at ${first}`;
 }
 
-/** A sentence for each of the newest pages that have failed or came late, with all receivers that this concerns. */
-function troubleSentences(pages) {
-  const troubled = pages.filter(isTroubled);
-  const byTitle = grouped(troubled, (item) => item.title);
-  const sentences = byTitle.slice(-MAX_TROUBLED).map((items) => {
+/** For each of the newest pages that have failed or came late: what has happened at which receiver, and its title. */
+function troublePieces(pages) {
+  const byTitle = grouped(pages.filter(isTroubled), (item) => item.title);
+  const pieces = byTitle.slice(-MAX_TROUBLED).flatMap((items) => {
     const { title, is_below_critical: isMessage } = items[0];
-    const noun = isMessage ? "message" : "page";
-    return `The ${noun} “${title}” ${items.map(troubleText).join(", and ")}.`;
+    const outcomes = items.map(troubleText).join(", and ");
+    return [
+      ["amber", `This ${isMessage ? "message" : "page"} ${outcomes}: `],
+      ["", `“${title}” `],
+    ];
   });
-  const moreCount = byTitle.length - sentences.length;
-  return moreCount ? [...sentences, `Earlier ones that failed or came late: ${moreCount}.`] : sentences;
+  const moreCount = byTitle.length - MAX_TROUBLED;
+  return moreCount > 0 ? [...pieces, ["amber", `Earlier ones that failed or came late: ${moreCount}.`]] : pieces;
 }
 
 function troubleText(item) {
