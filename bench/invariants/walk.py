@@ -126,6 +126,13 @@ class Walk:
                 self._resumed = note.fields.get("position") is not None
             case "pong" if note.fields.get("behind") == "filter" and self._pending is not None:
                 self._switch(self._pending)
+            # Before the pong, a position may already be that of the new filter.
+            case "position" if self._pending is not None and self._skips_events(place_of(note.fields.get("position"))):
+                self._switch(self._pending)
+
+    def _skips_events(self, place: Place | None) -> bool:
+        """Return whether events of the current filter are between the client's place and another one."""
+        return place is not None and self.under.first_at(place.first) > self.under.first_at(self.stands.last)
 
     def _turn_to(self, asked: Asked) -> None:
         if asked != self.asked:
