@@ -41,6 +41,11 @@ _log = vizd.daemon.log_service.MemoryLog
 vizd.daemon.log_service.MemoryLog = lambda **options: _log(**options | {{"max_age_ms": {age_ms}}})
 """
 """Python code that the daemon's process runs first. It reduces the retention to less than the minimum of one minute."""
+_ANNOUNCE_SOONER = """
+import vizd.stream.head_reader
+vizd.stream.head_reader.POSITION_INTERVAL_MS = 1_000
+"""
+"""Likewise. Each client ends at a ``position`` message, which otherwise takes 5 to 10 s."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,6 +182,9 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
     history = None
     age_ms = int(options.retention_s * 1000)
     before = _KEEP_LESS.format(age_ms=age_ms, segment_ms=max(500, age_ms // 4)) if age_ms else ""
+    # That does not reach the readers with a budget, so their run would end no sooner.
+    if not (options.has_time_limit or options.budgets):
+        before += _ANNOUNCE_SOONER
     lives = _lives(options, directory, before)
     daemon = lives.daemon
     ports = [each.grpc_port for each in lives.daemons]
@@ -251,7 +259,7 @@ def _plans(options: Options, forms: Forms) -> list[Plan]:
 def _lives(options: Options, directory: Path, before: str) -> Lives | SharedLives:
     own = [f"--buffer-mb={options.buffer_mb}"]
     if options.fault in SHARED_FAULTS:
-        return SharedLives(directory, own, options.fault, options.seed, options.forked)
+        return SharedLives(directory, own, options.fault, options.seed, before, options.forked)
     return Lives(directory, own, options.fault, options.seed, before, options.forked)
 
 

@@ -29,12 +29,12 @@ _EXPECTED = ("the log in Redis is unavailable",)
 class SharedLives:
     """Two daemons, of which one is killed or cut off at a time. It has the same methods as ``faults.Lives``."""
 
-    def __init__(self, directory: Path, options: list[str], fault: str, seed: int, forked: bool) -> None:
+    def __init__(self, directory: Path, options: list[str], fault: str, seed: int, before: str, forked: bool) -> None:
         """:param fault: one of ``SHARED_FAULTS``."""
         self._fault = fault
         self._chance = Random(seed)
         self.server = RedisServer()
-        self._options, self._forked = options, forked
+        self._options, self._before, self._forked = options, before, forked
         self._links = [Proxy(self.server.port) for _ in range(2)]
         self._places = [directory / f"daemon-{at}" for at in range(2)]
         for place in self._places:
@@ -49,7 +49,8 @@ class SharedLives:
 
     def _daemon(self, at: int, *options: str) -> Daemon:
         url = f"redis://127.0.0.1:{self._links[at].port}"
-        return Daemon(self._places[at], *self._options, f"--redis-url={url}", *options, forked=self._forked)
+        all_options = (*self._options, f"--redis-url={url}", *options)
+        return Daemon(self._places[at], *all_options, before=self._before, forked=self._forked)
 
     @property
     def daemon(self) -> Daemon:

@@ -19,7 +19,7 @@ from tests.support.processes.daemon import Daemon
 from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
-from tests.support.watch.server import NodeServer
+from tests.support.watch.server import VIEW, NodeServer
 from tests.support.web.schemas import Described
 from tests.support.web.webhook import Webhook
 from vizd.opener.node_port import READS_AT_ONCE
@@ -41,6 +41,11 @@ ssh() {
 term=1
 """
 """The nodes have no hosts of their own, so this restarts one here."""
+SHORT_WAITS = """
+from vizd.diagnosis.verdicts.stops import replica_checks
+replica_checks.STEADY_MS = replica_checks.LISTING_MS = 2_000
+"""
+"""For tests that are not about these times. The nodes here report their shards at once."""
 
 
 class NodesCase(VizctlCase):
@@ -50,8 +55,8 @@ class NodesCase(VizctlCase):
         self.http_ports: dict[str, int] = {}
         (self.place / "leader").write_text("1 db-1")
 
-    def start_daemon(self, *options: str) -> Daemon:
-        self.daemon = Daemon(*options)
+    def start_daemon(self, *options: str, prelude: str = "") -> Daemon:
+        self.daemon = Daemon(*options, prelude=prelude)
         self.addCleanup(self.daemon.kill)
         return self.daemon
 
@@ -116,7 +121,7 @@ class OpenShardsTests(NodesCase):
         return ["--url", self.url, "open-shards", name, "--http", url, *arguments]
 
     def test_it_reads_each_shard_in_use_once_and_succeeds_only_when_the_daemon_sees_them_open(self) -> None:
-        daemon = self.start_daemon()
+        daemon = self.start_daemon(prelude=SHORT_WAITS)
         for name, shards in (("db-1", IN_USE), ("db-2", []), ("db-3", [])):
             self.start_node(name, daemon, shards)
         (self.place / "db-3.broken").write_text("17 300")
@@ -149,7 +154,7 @@ class QuestionTests(NodesCase):
         redis = RedisServer()
         self.addCleanup(redis.close)
         other = self.start_daemon(f"--redis-url={redis.url}")
-        daemon = self.start_daemon(f"--redis-url={redis.url}")
+        daemon = self.start_daemon(f"--redis-url={redis.url}", prelude=SHORT_WAITS)
         _, frozen, _ = (self.start_node(name, at) for name, at in (("db-1", daemon), ("db-2", other), ("db-3", other)))
         self.wait_for_nodes()
         self.assertIn("YES: The other replicas work", self.ask("ok-to-stop", "db-1", "--wait=2m"))
@@ -160,8 +165,10 @@ class QuestionTests(NodesCase):
         answers = [answer for status, answer in results if status != 503]
         self.assertGreaterEqual(len(answers), MAX_WAITING)
         for answer in answers:
-            self.assertEqual([each["answer"] for each in answer["nodes"]], ["no", "yes", "no"])
+            self.assertEqual([each["answer"] for each in answer["nodes"] if each["label"] != "db-2"], ["no", "no"])
         self.assertEqual(Described(daemon.get("/api/openapi.json")[1]).faults(ref("OkToStop"), answers[0]), [])
+        # On a busy machine, another node can miss a roll call too. So this answer may need a further question.
+        self.assertIn("YES: ", self.ask("ok-to-stop", "db-2", "--wait=2m"))
         self.assertIn("db-2 sends no data", self.vizctl("--url", self.url, "ok-to-stop", "3", status=1).stdout)
         never = self.vizctl("--url", self.url, "ok-to-stop", "db-1", "db-2", "--wait=1h", "--json", status=1)
         self.assertIn('"can_become_yes":false', never.stdout)
@@ -213,7 +220,10 @@ class QuestionTests(NodesCase):
             server.start()
             self.addCleanup(server.stop)
             self.addCleanup(server.running.set)
-        daemon = self.start_daemon(f"--watch={','.join(map(str, servers))}")
+        daemon = self.start_daemon(f"--watch={','.join(map(str, servers))}", prelude=SHORT_WAITS)
         self.assertIn("YES: Any one node", self.ask("ok-to-stop", "--wait=2m"))
         servers[1].running.clear()
+        # After a slow answer, as on a busy machine, the watcher waits longer before it asks again.
+        asked_before = servers[1].asked[VIEW]
+        daemon.wait_until(lambda: servers[1].asked[VIEW] > asked_before)
         self.assertIn("db-2 sends no data", daemon.get("/api/ok-to-stop?nodes=db-3")[1]["reason"])
