@@ -76,7 +76,8 @@ class InSightTests(PageTestCase):
         for part in ("#response", "#nodes", "#story"):
             page.run("scrollBy(0, arguments[0])", page.box(part)["top"])
             top_text = page.run("return document.elementFromPoint(180, 12).textContent")
-            self.assertEqual(top_text, f"The past: {page.text('#clock')}", part)
+            expected = f"The past: {page.text('#clock')} · Now: stockholm-te…he-firewall died."
+            self.assertEqual(" ".join(top_text.split()), expected, part)
 
     def test_playback_on_a_slow_link_keeps_its_picture(self) -> None:
         from_ms = self.night.ask("/api/incidents")["incidents"][0]["from_ms"] + 2_000

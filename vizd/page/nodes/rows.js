@@ -102,9 +102,9 @@ export function rowState(/** @type {Page} */ page, node, at) {
   const isLoading = page.isLoading || shown.isPending || (node.verdict === undefined && !page.hasHistory);
   const lookWithoutVerdict = page.isStuck ? NOT_LOADED : LOADING;
   const look = isLoading ? lookWithoutVerdict : lookWithFault(shown);
-  // The word for a fault has no past tense, and it is what the user points for.
-  const isPointedVerdict = time.hover !== undefined && look === shown.look;
-  const word = (page.isOld || isPointedVerdict) && !isLoading ? pastWord(shown) : look.word;
+  // The word for a fault at the pointer stays: it has no past tense, and "had a fault" would hide which one.
+  const isFormerVerdict = look === shown.look && look.word !== lookWithFault(node).word;
+  const word = (page.isOld || isFormerVerdict) && !isLoading ? pastWord(shown) : look.word;
   const age = problemAge(shown, look, time.hover ?? at);
   return { shown, glyph: look.glyph, word, style: look.colour || "word", age, isLoading };
 }
