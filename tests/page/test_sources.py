@@ -288,6 +288,10 @@ class SourceTests(BreakCase):
         set_break(page)
         page.wait_for("it streams", lambda: page.mode == "live" and "No WebSocket" not in page.part("second"))
 
+    def test_the_wall_names_a_socket_that_fails(self) -> None:
+        visit_with_break(self.page, f"http://127.0.0.1:{self.daemon.http_port}/?wall", [MAIN_SOCKET], FAILS)
+        self.page.wait_for("it says so", lambda: "No WebSocket" in self.page.text("#wall footer"))
+
     def test_a_socket_that_hangs(self) -> None:
         page = self.page
         self.daemon = self.start_daemon()

@@ -132,6 +132,17 @@ export class PageState {
     return this.isStuck ? "Not loaded." : "Loading.";
   }
 
+  /** As `loadingText`, within a line. */
+  get loadingWord() {
+    return this.isStuck ? "not loaded" : "loading";
+  }
+
+  /** Whether the page has all nodes and shards of the log. Only then can it say that the log lacks one. */
+  get knowsMembers() {
+    // A log without events has no history.
+    return this.hasHistory || (this.store.change !== undefined && this.stats?.oldest_event_ms === null);
+  }
+
   /** Since when the daemon has stored no new events; undefined while it stores them. */
   get daemonStaleSince() {
     return this.endedRecording ? undefined : this.store.incidents.summary?.stale?.since_ms;
@@ -247,7 +258,8 @@ export class PageState {
 
   /** Whether the daemon has not received any event yet. */
   get isEmpty() {
-    return !this.time.file && this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
+    const hasNoNodes = this.store.change !== undefined && this.nodeLabels.nodes.length === 0;
+    return !this.time.file && hasNoNodes && this.stats?.total_events_received === 0;
   }
 
   /** Whether the daemon has told its time, and where its buffer starts or that it is empty. */

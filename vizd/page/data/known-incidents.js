@@ -21,7 +21,7 @@ export class Incidents {
   wantedArchived = undefined;
   /** The parameters of `archived`, as JSON; undefined: it must be requested again. */
   archivedQuery = undefined;
-  /** Whether the daemon has answered which incidents its log has. */
+  /** Whether the daemon has answered which incidents its log has, since the stream last missed any. */
   isLoaded = false;
   /** By the id of an incident that was merged, the id of the one that it has joined. */
   #joined = new Map();

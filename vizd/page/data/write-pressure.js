@@ -9,6 +9,8 @@ export class WritePressure {
   limits = new Map();
   /** `{node, from_ms, until_ms}` of each stall, by its start. */
   stalls = [];
+  /** Whether the stalls are those of the present window of the plots. */
+  isLoaded = false;
   /** Whether the stalls have to be requested again. */
   isOutdated = false;
 
@@ -21,6 +23,7 @@ export class WritePressure {
   /** Replace the stalls by those of an answer of `/api/storage`. */
   take({ spans, merged }) {
     this.stalls = sortedBy([...spans, ...merged], (stall) => stall.from_ms);
+    this.isLoaded = true;
   }
 
   /** A stall of a node that may last at `at`, or undefined. With `backMs`: one that was reported up to that long ago. */

@@ -16,10 +16,9 @@ const numberText = (term) => `${selectsText(term)} ${NO_VALUES}`;
  * @returns {[string, boolean?]}
  */
 export function statusOf(/** @type {TableState} */ { page, source, place, terms, unknownWord, isLoading }, isHeld) {
-  const knowsNodes = page.hasHistory || page.isEmpty;
   const wide = terms.find((term) => term.isTooWide);
   if (wide) return [`“${wide.word}” is too wide. A range can have at most ${MAX_IN_RANGE} numbers.`, true];
-  if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
+  if (unknownWord && page.knowsMembers) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
   if (page.isOld) return [`No new events have arrived since ${formatClock(page.knownUntil())}.`, true];
   if (source?.isPolling && !isLoading) return [POLLING, true];

@@ -27,6 +27,8 @@ export class TableState {
   /** @type {(filter: EventFilter) => void} It is called at once, because the user can type before the next frame. */
   onFilter;
   #parsed = new Memo();
+  /** The query that has selected the rows of `stretch`, as JSON. */
+  #queryOfRows;
   /** The filter of a link, while its event is searched without it. */
   #linkedFilter = DEFAULT_FILTER;
 
@@ -56,6 +58,11 @@ export class TableState {
     const { source, place } = this;
     const hasArrived = place.isLive || place.arrival;
     return !source?.isReady || Boolean(source.request.source.error) || !hasArrived;
+  }
+
+  /** Whether the rows are still those of an earlier filter. They keep their places, but must not be shown. */
+  get hasOutdatedRows() {
+    return this.stretch !== NO_ROWS && this.#queryOfRows !== JSON.stringify(this.#query);
   }
 
   // User actions.
@@ -181,7 +188,9 @@ export class TableState {
     // While the user waits for the log around a row in view, the rows of an earlier place must not replace it.
     const isElsewhere = source.misses(place.target);
     if (isElsewhere && place.state === "row") return;
-    this.stretch = source.stretch ?? (source.request.error ? NO_ROWS : this.stretch);
+    const { stretch, request } = source;
+    if (stretch) [this.stretch, this.#queryOfRows] = [stretch, JSON.stringify(source.query)];
+    else if (request.error || request.failureText) this.stretch = NO_ROWS;
     if (place.isLive || place.arrival || !source.isReady || isElsewhere) return;
     if (place.state === "link") this.#openLink();
     else place.arriveIn(this.stretch.rows);

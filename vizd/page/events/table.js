@@ -85,6 +85,7 @@ export class EventTable {
     this.bar.draw(state.terms, model);
     const [status, isWarning = false] = statusOf(state, isHeld);
     setAttribute(this.scroller.body, "aria-busy", isHeld || status === LOADING);
+    setAttribute(this.scroller.body, "data-outdated", state.hasOutdatedRows);
     if (!isHeld) this.#drawRows();
     setText(this.status, status);
     setAttribute(this.status, "data-warning", isWarning);

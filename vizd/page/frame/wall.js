@@ -154,6 +154,7 @@ export class Wall {
     const notes = [...scene.sourceNotes.sentences, ...responses, outage, summary?.also].filter(Boolean).join(" ");
     // The headline of a stale daemon says what is wrong with it.
     const reasons = summary && !summary.stale && !time.file ? healthTexts(this.page) : [];
+    if (this.page.isBlocked) reasons.push("no WebSocket works: this page polls every 2 s");
     const warnings = reasons.map((reason) => ["amber", `${capitalized(withoutStop(reason))}. `]);
     // In an old summary, "5 s ago" is no longer true, and a silence may have ended.
     const pieces = isDisconnected ? [] : [...warnings, notes];

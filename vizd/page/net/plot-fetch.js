@@ -114,8 +114,10 @@ export class PlotFetch {
     const isContinued = time.isPlaying && !this.isLoading && this.#requestedWindow === seconds;
     this.isLoading = start < end && !isContinued;
     this.#requestedWindow = seconds;
+    if (this.isLoading) store.writePressure.isLoaded = false;
     if (start >= end) {
       store.series.clear(stepMs);
+      store.writePressure.take({ spans: [], merged: [] });
       page.changed();
       return;
     }
@@ -124,6 +126,8 @@ export class PlotFetch {
     const requestedAt = page.knownUntil();
     const answer = await this.#timelineRequest.ask("api/timeline", query, () => this.forgetWindow());
     if (!answer) return;
+    // The stalls of the previous window may have arrived meanwhile.
+    if (this.isLoading) store.writePressure.isLoaded = false;
     this.isLoading = false;
     store.series.replace(answer, requestedAt);
     page.changed();

@@ -5,6 +5,9 @@
 import { ApiError } from "./api.js";
 import { RETRY_MS, Source } from "./sources.js";
 
+/** The data of the time that was shown before may stay this long while that of the new one loads, against flicker. */
+export const STANDS_IN_MS = 1_000;
+
 /** A series of requests in which each one cancels the previous one. */
 export class Latest {
   #controller;
@@ -71,6 +74,9 @@ export class Refresh {
   /** The subject and the shown time of the last request. */
   #key;
   #requestedAt = -Infinity;
+  #shownTime;
+  /** When the shown time last left that of the view's data. */
+  #movedAt = -Infinity;
 
   /**
    * @param {number} everyMs the interval of repeats
@@ -79,6 +85,15 @@ export class Refresh {
   constructor(everyMs, ...requests) {
     this.requests = requests;
     this.everyMs = everyMs;
+  }
+
+  /** Whether the view has to drop its data, because that is of another time, and the new data has not come soon. */
+  get isBehind() {
+    return !this.#hasFollowed && performance.now() - this.#movedAt >= STANDS_IN_MS;
+  }
+
+  get #hasFollowed() {
+    return this.requests.every(({ source }) => (source.receivedAt ?? -Infinity) >= this.#movedAt);
   }
 
   /**
@@ -92,6 +107,8 @@ export class Refresh {
     if (key === this.#key && !this.#isRepeatDue(time)) return;
     this.#key = key;
     this.#requestedAt = performance.now();
+    if (shownTime !== this.#shownTime && this.#hasFollowed) this.#movedAt = this.#requestedAt;
+    this.#shownTime = shownTime;
     request();
   }
 

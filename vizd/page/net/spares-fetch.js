@@ -17,9 +17,10 @@ export class SparesFetch {
 
   runIfDue() {
     const { summary, time, store, isWall } = this.page;
-    // In a large cluster, the summary can change faster than answers arrive.
-    const isOnItsWay = this.#latest.isWaiting && (time.isPlaying || time.instant === this.#instant);
-    if (!summary || isWall || isOnItsWay) return;
+    if (this.#refresh.isBehind) store.spares = undefined;
+    // The summary and the shown time can change faster than answers arrive. But a request that hangs must give way.
+    const hangsInOtherTime = this.#latest.source.isOverdue && !time.isPlaying && time.instant !== this.#instant;
+    if (!summary || isWall || (this.#latest.isWaiting && !hangsInOtherTime)) return;
     const isLacking = summary.severity || store.spares?.fewest < store.spares?.of;
     this.#refresh.everyMs = isLacking ? LACKING_EVERY_MS : COMPLETE_EVERY_MS;
     this.#refresh.runIfDue(() => this.#fetch(), `${summary.at_ms}/${summary.short}`, time);

@@ -1,6 +1,6 @@
 /** Fetches the storage of the nodes that the user has opened: their heat and caches at the shown time. */
 import { Storage } from "../data/storage.js";
-import { Latest } from "./requests.js";
+import { Latest, STANDS_IN_MS } from "./requests.js";
 import { RETRY_MS } from "./sources.js";
 
 /** This near to the start of the buffer, the daemon may have no state. */
@@ -11,8 +11,8 @@ const GONE = "gone";
 export class StorageFetch {
   /** By open node, its request. */
   #requests = new Map();
-  /** By open node, the timer that repeats its request after a failure. */
-  #retryTimers = new Map();
+  /** By open node, the timer that drops its storage of another time, or repeats its request after a failure. */
+  #timers = new Map();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -31,7 +31,7 @@ export class StorageFetch {
   whyMissing(node) {
     const request = this.#requests.get(node);
     if (this.#isTooEarly || request?.error?.code === GONE) return "not stored";
-    return request?.failureText ?? (this.page.isStuck ? "not loaded" : "loading");
+    return request?.failureText ?? this.page.loadingWord;
   }
 
   get #isTooEarly() {
@@ -57,29 +57,32 @@ export class StorageFetch {
 
     if (!this.#requests.has(node)) this.#requests.set(node, new Latest("node state"));
     const query = { at: time.atParameter, nodes: node, types: "heat,cache" };
-    clearTimeout(this.#retryTimers.get(node));
+    clearTimeout(this.#timers.get(node));
+    const isOfAnotherTime = store.storages.has(node) && store.storages.get(node).at !== instant;
+    if (isOfAnotherTime) this.#setTimer(node, STANDS_IN_MS, () => store.storages.delete(node));
     const answer = await this.#requests.get(node).ask("api/state", query, (error) => {
       // The stored one is of another time.
       if (!isLive) store.storages.delete(node);
-      if (error.isTemporary) this.#retry(node);
+      if (error.isTemporary) this.#setTimer(node, RETRY_MS, () => this.#fetchNode(node));
       page.changed();
     });
     if (!answer) return;
+    clearTimeout(this.#timers.get(node));
     for (const event of answer.events) storage.fold(event);
     storage.isComplete = true;
     store.storages.set(node, storage);
     page.changed();
   }
 
-  #retry(node) {
-    const timer = setTimeout(() => this.#fetchNode(node), RETRY_MS);
-    this.#retryTimers.set(node, timer);
+  #setTimer(node, ms, act) {
+    clearTimeout(this.#timers.get(node));
+    this.#timers.set(node, setTimeout(act, ms));
   }
 
   /** Drop the storage of a node. Its request and its retry are cancelled, so that no late answer brings it back. */
   #forget(node) {
     this.#requests.get(node)?.cancel();
-    clearTimeout(this.#retryTimers.get(node));
-    for (const byNode of [this.#requests, this.#retryTimers, this.page.store.storages]) byNode.delete(node);
+    clearTimeout(this.#timers.get(node));
+    for (const byNode of [this.#requests, this.#timers, this.page.store.storages]) byNode.delete(node);
   }
 }

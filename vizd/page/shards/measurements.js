@@ -20,6 +20,7 @@ export class Measurements {
 
   requestIfDue() {
     this.#refresh.runIfDue(() => this.#request(), "shards", this.page.time);
+    if (this.#refresh.isBehind && this.spansText) this.#set([], "");
   }
 
   async #request() {

@@ -174,7 +174,7 @@ export class Shards {
       if (risk) addCount(idsOf("risk"), "red", `${formatCount(risk)} probably without writes`);
       if (unknown) addCount(idsOf("unknown"), "count", `${formatCount(unknown)} not known`);
     }
-    if (this.page.lacksVerdicts) pieces.push(["count", this.page.isStuck ? "not loaded" : "loading"]);
+    if (this.page.lacksVerdicts) pieces.push(["count", this.page.loadingWord]);
     else if (withNewLeader.size) addCount(withNewLeader, "count", "new leaders", reportsElection);
     setPieces(byId("shards-note"), ...pieces);
   }

@@ -113,7 +113,7 @@ export class ShardTable {
     const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.side}/${node.fault?.word}`).join();
     const rowInputs = [count, nodeStates, this.measurements.byShard, selection.shard, pointedStep, store.fsyncLimitMs];
     const { widths } = this.nameCells;
-    this.#rowsMemo.get([...inputs, ...rowInputs, widths, page.asOf], () =>
+    this.#rowsMemo.get([...inputs, ...rowInputs, widths, page.asOf, page.lacksVerdicts && page.loadingText], () =>
       this.#drawRows(model, changes, names, count),
     );
   }
@@ -154,7 +154,7 @@ export class ShardTable {
       this.#fillRow(tableRow, row, model, changes, names);
     });
     const hidden = rows.length - shown.length;
-    if (!rows.length) setText(this.note, "No shard matches.");
+    if (!rows.length) setText(this.note, page.lacksVerdicts ? page.loadingText : "No shard matches.");
     else if (hidden) setText(this.note, `${formatCount(hidden)} more. ${spansText}`);
     else setText(this.note, spansText);
   }

@@ -53,7 +53,8 @@ export class WindowFetch {
     const subject = JSON.stringify(parameters);
     const key = [subject, time.seconds, isLive || to].join();
     if (key !== this.#key) this.isCurrent = false;
-    if (subject !== this.#subject || (this.#latest.error && !this.isCurrent)) this.answer = undefined;
+    const hasFailed = this.#latest.error || this.#latest.source.isOverdue;
+    if (subject !== this.#subject || (hasFailed && !this.isCurrent)) this.answer = undefined;
     this.#subject = subject;
     this.#key = key;
     this.#refresh.everyMs = clamp((to - from) / REQUESTS_PER_WINDOW, this.leastEveryMs, MOST_EVERY_MS);

@@ -47,7 +47,8 @@ export class CalmStory {
     const total = all.length + incidents.unfetched.total;
     const ended = all.filter((incident) => (endOf(incident) ?? Infinity) <= model.at);
     setHidden(this.all, !total);
-    setText(this.all, `Show all ${formatCount(total)}`);
+    const isComplete = incidents.isLoaded && page.stats && !(page.stats.archive && incidents.needsArchived);
+    setText(this.all, isComplete ? `Show all ${formatCount(total)}` : "Show all");
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, { isFull: true });
     setText(this.none, this.#noneText(model.at, ended.length > 0));
     this.#drawStored(model);

@@ -60,7 +60,9 @@ export class Comparison {
     this.#drawDifferences(name);
     const overlaps = (incident) => incident.from_ms < to && (endOf(incident) ?? Infinity) > from;
     const incidents = page.store.incidents.newestFirst().filter(overlaps);
-    setHidden(this.incidents.root, !incidents.length);
+    const { isLoaded } = page.store.incidents;
+    setText(this.incidents.note, isLoaded ? "" : page.loadingWord);
+    setHidden(this.incidents.root, isLoaded && !incidents.length);
     drawIncidentRows(this.list, incidents, page);
   }
 

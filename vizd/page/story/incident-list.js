@@ -75,7 +75,8 @@ export class IncidentList {
     const total = all.length + incidents.unfetched.total;
     const matching = found.length + incidents.unfetched.matching;
     let count = `${formatCount(total)} ${plural(total, "incident")} ${sourceText(page)}, ${zoneName(at)}`;
-    if (page.stats?.archive && incidents.needsArchived) count = "Searching the archive.";
+    if (!incidents.isLoaded || !page.stats) count = `${page.loadingText} The list may be incomplete.`;
+    else if (page.stats.archive && incidents.needsArchived) count = "Searching the archive.";
     else if (matching < total) count = `${formatCount(matching)} of ${count}`;
     if (day) {
       setText(this.title, formatDay(middleOf(day), page.time.now));
@@ -96,10 +97,10 @@ export class IncidentList {
 
   /** The archive can still have incidents of such a node. Its answer is about the filter of the last frame. */
   #dropGoneNode() {
-    const { hasHistory, isEmpty, stats, store } = this.page;
+    const { knowsMembers, stats, store } = this.page;
     const { incidents } = store;
     const { node } = this.#filter;
-    const hasAnswers = (hasHistory || isEmpty) && incidents.isLoaded && !(stats?.archive && incidents.needsArchived);
+    const hasAnswers = knowsMembers && incidents.isLoaded && !(stats?.archive && incidents.needsArchived);
     if (!this.#hasFormerNode || !hasAnswers) return;
     if (incidents.withArchived().some((incident) => incident.nodes.includes(node))) return;
     this.#change({ node: undefined });

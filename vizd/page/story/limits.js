@@ -27,7 +27,7 @@ export class Limits {
     const meanings = [];
     const mostPressed = nearestPressure(nodes, store, at);
     if (mostPressed) {
-      rows.push(pressureRow(mostPressed));
+      rows.push(pressureRow(mostPressed, store.writePressure.isLoaded));
       meanings.push(MEASURES.pressure.meaning);
     }
     const slowest = highest(nodes, (node) => node.p99);
@@ -73,12 +73,12 @@ function fsyncRow({ label, p99 }, limitMs) {
 }
 
 /** Above the limit there is no gauge, but a word on stalls: real nodes report high pressure all the time. */
-function pressureRow({ label, pressure, limit, stall }) {
+function pressureRow({ label, pressure, limit, stall }, areStallsLoaded) {
   const name = `write pressure, ${label}`;
   const value = formatPercent(pressure * 100);
   if (pressure < limit) return { name, value, rest: `, limit ${formatPercent(limit * 100)}`, share: pressure / limit };
-  const rest = stall ? ", some stalls" : ", no stalls";
-  return { name, value, rest };
+  if (stall) return { name, value, rest: ", some stalls" };
+  return { name, value, rest: areStallsLoaded ? ", no stalls" : "" };
 }
 
 function createLimitRow() {

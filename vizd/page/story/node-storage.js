@@ -48,6 +48,7 @@ export class NodeStorage {
     if (id !== this.#id) this.#history = new Map();
     this.#id = id;
     if (time.isKnown) this.#refresh.runIfDue(() => this.#request(id), id, time);
+    if (this.#refresh.isBehind) this.#history.clear();
 
     const node = byNode.get(id);
     if (!node) {

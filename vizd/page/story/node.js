@@ -60,7 +60,7 @@ class OneNode {
     this.requests = part(this.root, "Requests over gRPC");
     this.disk = part(this.root, "Disk and engines");
     this.storage = new NodeStorage(page, this.root);
-    this.incidents = part(this.root, "Incidents", "last 60 min");
+    this.incidents = part(this.root, "Incidents");
     this.incidentList = add(this.incidents.body, "ul.incidents");
   }
 
@@ -75,7 +75,7 @@ class OneNode {
     this.storage.draw(model, id);
     if (!node) {
       for (const section of [this.requests, this.disk, this.incidents]) setHidden(section.root, true);
-      setText(this.heading.second, "The log has nothing about this node.");
+      setText(this.heading.second, page.knowsMembers ? "The log has nothing about this node." : page.loadingText);
       return;
     }
     setText(
@@ -84,7 +84,9 @@ class OneNode {
     );
     this.#drawMeasures(node, model.at);
     const incidents = page.store.incidents.hourBefore(model.at).filter((incident) => incident.nodes.includes(id));
-    setHidden(this.incidents.root, !incidents.length);
+    const { isLoaded } = page.store.incidents;
+    setText(this.incidents.note, isLoaded ? "last 60 min" : page.loadingWord);
+    setHidden(this.incidents.root, isLoaded && !incidents.length);
     drawIncidentRows(this.incidentList, incidents.slice(0, MAX_INCIDENTS), page);
   }
 

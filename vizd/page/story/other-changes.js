@@ -28,7 +28,8 @@ export class OtherChanges {
     const now = performance.now();
     if (time.isLive && now - this.#drawnAt < DRAW_EVERY_MS) return;
     this.#drawnAt = now;
-    const groups = groupChanges(changesOutsideIncidents(store, at));
+    // Without all incidents, their changes would be listed as other ones.
+    const groups = store.incidents.isLoaded ? groupChanges(changesOutsideIncidents(store, at)) : [];
     setHidden(this.root, !groups.length);
     const newestFirst = groups.slice(-MAX_ROWS).reverse();
     const createRow = () => element("li", [element("time"), element("span.text")]);

@@ -16,7 +16,7 @@ export class Replicas {
   #stateRequest = new Latest("hot keys");
   #measuresRequest = new Latest("replicas");
   #refresh = new Refresh(REFRESH_MS, this.#stateRequest, this.#measuresRequest);
-  /** Of the shard `id`: the storage `events` in the state, and its `replicas`, as measured during `spanMs`. */
+  /** Of the shard `id` at `at`: the storage `events` in the state, and its `replicas`, as measured during `spanMs`. */
   #loaded = NOTHING_LOADED;
 
   constructor(/** @type {Page} */ page, parent) {
@@ -29,6 +29,8 @@ export class Replicas {
     const { selection, time } = this.page;
     if (this.#loaded.id !== selection.shard) this.#loaded = NOTHING_LOADED;
     this.#refresh.runIfDue(() => this.#request(selection.shard), selection.shard, time);
+    // After an error, the values of the other request stay.
+    if (this.#refresh.isBehind && this.#loaded.at !== time.atParameter) this.#loaded = NOTHING_LOADED;
 
     const { spanMs } = this.#loaded;
     const nodes = this.page.nodeLabels.inOrder(replicasOf(shard));
@@ -65,7 +67,8 @@ export class Replicas {
     if (isSuperseded) return;
     // After an error, the values are shown as unknown.
     const replicas = measures?.shards[0]?.replicas ?? [];
-    this.#loaded = { id, events: state?.events ?? [], replicas, spanMs: measures?.to_ms - measures?.from_ms };
+    const spanMs = measures?.to_ms - measures?.from_ms;
+    this.#loaded = { id, at: query.at, events: state?.events ?? [], replicas, spanMs };
     this.page.changed();
   }
 }

@@ -27,9 +27,9 @@ export class ShardStory {
   #latest = new Latest("votes");
   #laterRequest = new Latest("votes");
   #refresh = new Refresh(REFRESH_MS, this.#latest, this.#laterRequest);
-  /** The shard that is shown, and its Raft and Shard events around the shown time. */
+  /** The shard that is shown, and its Raft and Shard events around the shown time; undefined: not loaded. */
   #id;
-  #events = [];
+  #events;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -43,22 +43,24 @@ export class ShardStory {
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const id = page.selection.shard;
-    if (id !== this.#id) this.#events = [];
+    if (id !== this.#id) this.#events = undefined;
     this.#id = id;
     this.#refresh.runIfDue(() => this.#request(id), id, page.time);
 
     const shard = model.shards.find((candidate) => candidate.id === id);
     setText(this.heading.title, `Shard ${id}`);
-    if (page.lacksVerdicts) setText(this.heading.second, page.loadingText);
+    if (page.lacksVerdicts || (!shard && !page.knowsMembers)) setText(this.heading.second, page.loadingText);
     else if (shard) setText(this.heading.second, page.asOf + statusText(shard, model, page.store.clusterHistory));
     else setText(this.heading.second, "The log has nothing about this shard.");
+    const hasAllLines = this.#events && page.knowsMembers && page.store.writePressure.isLoaded;
+    setText(this.leaders.note, hasAllLines ? "" : page.loadingWord);
     this.#drawLines(model.at, id, model.name);
     this.replicas.draw(model, page.lacksVerdicts ? undefined : shard);
   }
 
   #drawLines(at, id, name) {
     // Later events are left out first: they would merge with earlier rows, or displace them.
-    const events = this.#events.filter((event) => event.at <= at);
+    const events = this.#events?.filter((event) => event.at <= at) ?? [];
     const { store } = this.page;
     const all = [
       ...otherEvents(events, name, this.page.nodeLabels),

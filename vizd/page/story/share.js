@@ -37,7 +37,7 @@ export class Share {
     const { page } = this;
     const { incident, summary, selection, store, time } = page;
     // Until it is loaded, any other one could be the wrong one.
-    if (incident || !summary || selection.incident !== undefined) return incident;
+    if (incident || !summary || !store.incidents.isLoaded || selection.incident !== undefined) return incident;
     return lastIncidentOf(page) ?? store.incidents.newestFirst().find(({ from_ms }) => from_ms <= time.at);
   }
 

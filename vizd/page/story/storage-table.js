@@ -25,7 +25,8 @@ export class StorageTable {
 
   draw({ nodes }) {
     this.#refresh.runIfDue(() => this.#request(nodes), nodes.length, this.page.time);
-    const rows = nodes.map((node) => [node.title, ...storageTexts(node, this.#storages.get(node.id))]);
+    if (this.#refresh.isBehind) this.#storages.clear();
+    const rows = nodes.map((node) => [node.title, ...storageTexts(this.page, node, this.#storages.get(node.id))]);
     rebuild(this.table, rows, () => rows.map(tableRow));
   }
 
@@ -42,13 +43,14 @@ export class StorageTable {
 }
 
 /** Cache hits and stalls of a node; or one text that says why they are missing. */
-function storageTexts(node, storage) {
+function storageTexts(/** @type {Page} */ page, node, storage) {
   if (node.isWatched) return ["not available: it is watched"];
-  if (!storage || Number.isNaN(node.p99)) return ["no data"];
+  if (!storage || page.fetches.plots.isLoading) return [page.loadingWord];
+  if (Number.isNaN(node.p99)) return ["no data"];
   const hitRatios = [...storage.caches.values()];
   const hits = hitRatios.length ? `${formatPercent(mean(hitRatios) * 100)} cache hits` : "";
-  const stall = node.stall ? STALLED : "no stall";
-  return [hits, stall];
+  const withoutStall = page.store.writePressure.isLoaded ? "no stall" : page.loadingWord;
+  return [hits, node.stall ? STALLED : withoutStall];
 }
 
 function tableRow([name, ...texts]) {
