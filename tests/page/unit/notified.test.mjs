@@ -14,13 +14,13 @@ function textOf(...items) {
 }
 
 test("a later page that arrives does not hide one that has failed", () => {
-  const failed = "This page has not reached Pager (first tried at 00:00:01): “T1”";
+  const failed = "A page has not reached Pager (first tried at 00:00:01): “T1”";
   assert.equal(textOf({}, { result: "failed" }, {}), `Paged Pager at 00:00:00 and 00:00:02. ${failed}`);
 });
 
 test("a page that only some recipients have got does not count as sent", () => {
   const text = textOf({ reason: "not all recipients have got it" });
-  assert.equal(text, "This page reached only some recipients of Pager, at 00:00:00: “T0”");
+  assert.equal(text, "A page reached only some recipients of Pager, at 00:00:00: “T0”");
 });
 
 test("many pages are counted", () => {

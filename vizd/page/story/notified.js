@@ -88,7 +88,7 @@ function troublePieces(pages) {
     const { title, is_below_critical: isMessage } = items[0];
     const outcomes = items.map(troubleText).join(", and ");
     return [
-      ["amber", `This ${isMessage ? "message" : "page"} ${outcomes}: `],
+      ["amber", `A ${isMessage ? "message" : "page"} ${outcomes}: `],
       ["", `“${title}” `],
     ];
   });
