@@ -35,10 +35,20 @@ class BoundTests(SynchronousTestCase):
         faults = Fault(Kind.PARTITION, 10, {3: 55}), Fault(Kind.STALL, 15, {2: 50}, amount=1)
         self.assertIn("may have failed", self.last_text(Story(1, 3, faults)))
 
-    def test_nor_do_they_while_it_is_cut_off_from_a_leader_that_has_restarted(self) -> None:
+    def test_nor_do_they_while_the_third_one_is_down_without_swim(self) -> None:
+        faults = Fault(Kind.CRASH, 45, {2: 84, 3: 125.5}), Fault(Kind.STALL, 69, {2: 160}, amount=1)
+        story = Story(6113, 6, faults, downtimes=(Span(101, 104),), has_swim=False)
+        self.assertIn("may have failed", self.last_text(story))
+
+    def test_nor_do_they_while_the_third_one_is_cut_off_from_a_leader_that_has_restarted(self) -> None:
         restarts = Fault(Kind.FAILING_START, 25, {3: 43}, amount=1)
         faults = Fault(Kind.STALL, 15, {1: 65}, amount=1), restarts, Fault(Kind.PARTITION, 35.5, {2: 70})
         self.assertIn("for up to", self.last_text(Story(1, 3, faults, swim_gives_up=True)))
+
+    def test_a_stall_in_a_pause_of_the_daemon_counts_if_a_further_replica_is_down(self) -> None:
+        faults = Fault(Kind.CRASH, 45, {4: 120, 7: 120}), Fault(Kind.STALL, 54.5, {6: 117}, amount=1)
+        story = Story(70305, 7, faults, downtimes=(Span(35, 83.5),), daemon_fault=DaemonFault.FREEZE)
+        self.assertIn("for up to", self.last_text(story))
 
     def test_an_outage_goes_on_while_no_node_has_opened_its_shards_again(self) -> None:
         faults = Fault(Kind.CRASH, 10, {1: 75}), Fault(Kind.LEAVE, 20, {2: 65, 3: 65}, amount=30)
@@ -84,6 +94,23 @@ class OverlapTests(SynchronousTestCase):
         faults = Fault(Kind.STALL, 14, {2: 35.5}), Fault(Kind.CRASH, 17, {1: 42}), Fault(Kind.FREEZE, 19, {2: 34.5})
         self.check_bound(Story(900862, 3, faults, downtimes=(Span(26.5, 44.5),), daemon_fault=DaemonFault.KILL))
 
+    def test_the_few_writes_of_a_stall_look_like_the_recovery_from_a_freeze(self) -> None:
+        faults = (
+            Fault(Kind.STALL, 16, {2: 34}, amount=1),
+            Fault(Kind.FREEZE, 18.5, {2: 28}),
+            Fault(Kind.FREEZE, 20, {1: 35}),
+        )
+        self.check_bound(Story(900943, 3, faults))
+
+    def test_they_end_no_outage_in_a_pause_of_the_daemon(self) -> None:
+        faults = Fault(Kind.STALL, 15, {2: 37}, amount=1), Fault(Kind.FREEZE, 21.5, {1: 48})
+        self.check_bound(Story(900884, 3, faults, downtimes=(Span(32.5, 52),), idle=(Span(18, 36),)))
+
+    def test_a_write_after_a_pause_of_the_daemon_does_not_show_that_its_shard_has_worked_in_it(self) -> None:
+        disks = Fault(Kind.FULL_DISK, 20.5, {2: 50.5}), Fault(Kind.HANGING_DISK, 20.5, {3: 35})
+        faults = Fault(Kind.CRASH, 14, {1: 29.5}), *disks, Fault(Kind.CRASH, 22.5, {3: 47.5})
+        self.check_bound(Story(900547, 3, faults, downtimes=(Span(16.5, 39.5),), daemon_fault=DaemonFault.FREEZE))
+
     def test_a_freeze_hides_that_disks_were_full_while_no_daemon_and_no_client_ran(self) -> None:
         faults = Fault(Kind.FULL_DISK, 30, {2: 47, 3: 47}), Fault(Kind.FREEZE, 43, {2: 70, 3: 70})
         self.check_bound(Story(1, 3, faults, downtimes=(Span(12, 49),), idle=(Span(8, 60),)))
@@ -92,6 +119,10 @@ class OverlapTests(SynchronousTestCase):
         stall = Fault(Kind.STALL, 14, {1: 31.5}, amount=1)
         faults = stall, Fault(Kind.CRASH, 18.5, {4: 38}), Fault(Kind.PARTITION, 25.5, {3: 41.5})
         self.check_bound(Story(901284, 4, faults, downtimes=(Span(13.5, 22),), daemon_fault=DaemonFault.KILL))
+
+    def test_a_restart_hides_a_stall_with_a_few_writes_long_before_the_outage_is_found(self) -> None:
+        crashes = Fault(Kind.CRASH, 20, {1: 33.5, 3: 44}), Fault(Kind.FREEZE, 21.5, {2: 42})
+        self.check_bound(Story(900916, 3, (Fault(Kind.STALL, 16, {1: 42.5}, amount=1), *crashes)))
 
     def stall_without_clients(self, until_s: float) -> Story:
         faults = Fault(Kind.STALL, 15, {1: until_s}, amount=1), Fault(Kind.LEAVE, 20, {3: 35.5})
@@ -118,6 +149,29 @@ class OverlapTests(SynchronousTestCase):
         pauses = {"downtimes": (Span(16.5, 25.5),), "idle": (Span(27.5, 61),)}
         self.check_bound(Story(902023, 3, faults, has_swim=False, daemon_fault=DaemonFault.FREEZE, **pauses))
 
+    def test_the_few_writes_of_a_stall_show_no_work_if_they_arrive_before_its_reports(self) -> None:
+        stalls = Fault(Kind.STALL, 14.5, {3: 31}, amount=1), Fault(Kind.STALL, 19.5, {2: 41.5})
+        faults = *stalls, Fault(Kind.CRASH, 21, {2: 45}), Fault(Kind.FREEZE, 27.5, {1: 45.5})
+        self.check_bound(Story(903736, 4, faults, downtimes=(Span(14, 31.5),), daemon_fault=DaemonFault.FREEZE))
+
+    def test_nor_do_they_end_an_outage_in_a_pause_of_the_daemon_before_the_stall_has_a_finding(self) -> None:
+        stall = Fault(Kind.STALL, 22.5, {1: 57}, amount=1)
+        faults = Fault(Kind.LEAVE, 15, {2: 47}), Fault(Kind.CRASH, 16.5, {3: 30.5}), stall
+        story = Story(2001344, 3, faults, downtimes=(Span(25, 42.5),), daemon_fault=DaemonFault.FREEZE)
+        self.assertEqual(list(find_wrong_durations(story, play(story))), [])
+
+    def test_a_write_that_a_briefly_frozen_daemon_reads_late_counts_by_its_own_time(self) -> None:
+        faults = Fault(Kind.FREEZE, 16, {2: 48.5}), Fault(Kind.LEAVE, 16, {1: 37})
+        self.check_bound(Story(2000073, 4, faults, downtimes=(Span(14.5, 18),), daemon_fault=DaemonFault.FREEZE))
+
+    def test_a_write_in_a_pause_of_the_daemon_does_not_end_an_outage_that_begins_after_it(self) -> None:
+        faults = (
+            Fault(Kind.FREEZE, 15.5, {1: 31}),
+            Fault(Kind.STALL, 17.5, {2: 31.5}),
+            Fault(Kind.FREEZE, 20, {4: 35.5}),
+        )
+        self.check_bound(Story(2002081, 4, faults, downtimes=(Span(12, 18.5),)))
+
     def test_a_stall_counts_that_has_stopped_its_shard_until_a_moment_before_the_outage(self) -> None:
         faults = (
             Fault(Kind.STALL, 16, {1: 41}, amount=1),
@@ -128,7 +182,14 @@ class OverlapTests(SynchronousTestCase):
         self.assertEqual(sum(stop.span.length_s for stop in outcome.stops if stop.shard == 0), 20)
         self.assertRegex(outcome.chat[-1].text, "for up to 2[0-5] s")
 
-    def test_the_stall_of_another_listed_shard_counts_if_it_ends_before_the_outage_is_found(self) -> None:
+    def test_it_also_counts_if_its_reports_arrive_after_the_writes_of_the_next_leader(self) -> None:
+        stall = Fault(Kind.STALL, 16, {3: 33.5}, amount=1)
+        faults = stall, Fault(Kind.FREEZE, 19.5, {3: 43}), Fault(Kind.PARTITION, 22.5, {2: 49})
+        outcome = play(Story(2002087, 3, faults, downtimes=(Span(12.5, 29),)))
+        self.assertEqual(sum(stop.span.length_s for stop in outcome.stops if stop.shard == 2), 24.5)
+        self.assertRegex(outcome.chat[-1].text, "for up to 2[5-9] s")
+
+    def test_so_does_the_stall_of_another_listed_shard_that_ends_before_the_outage_is_found(self) -> None:
         stalls = Fault(Kind.STALL, 14, {1: 42.5}, amount=1), Fault(Kind.STALL, 23.5, {2: 45.5}, amount=1)
         faults = *stalls, Fault(Kind.HANGING_DISK, 19.5, {3: 48.5})
         self.check_bound(Story(905991, 3, faults, downtimes=(Span(11.5, 28.5),), daemon_fault=DaemonFault.KILL))

@@ -1,7 +1,5 @@
 """Outages that begin or end while the daemon does not run. The nodes deliver their buffers after its start."""
 
-from itertools import product
-
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.diagnosis.availability.record import State
 from vizd.diagnosis.incidents.text.report import report
@@ -225,9 +223,8 @@ class StartTests(DowntimeTests):
         self.stop_daemon()
         for node, ended in (1, 10), (2, 10), (3, 0):
             cluster.resume(node)
-            counts = {"node": node, "writes_begun": 10, "writes_ended": ended}
-            seconds = product(range(60_000, -1, -1_000), cluster.shards)
-            events = (cluster.event("Lsm.Operations", node, age_ms, owner=shard, **counts) for age_ms, shard in seconds)
+            counts = {"owner": cluster.shards[0], "node": node, "writes_begun": 10, "writes_ended": ended}
+            events = (cluster.event("Lsm.Operations", node, age_ms, **counts) for age_ms in range(55_000, -1, -5_000))
             cluster.send(*events, **IN_TIME)
         cluster.apply(2, 1, 2)
         cluster.kill(1, 2)

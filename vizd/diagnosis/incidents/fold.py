@@ -30,10 +30,9 @@ from vizd.diagnosis.incidents.text.topics import HeldTopics
 from vizd.diagnosis.incidents.tracking.absences import Absences, current_links, take_back_restarts
 from vizd.diagnosis.incidents.tracking.downtime import Downtime
 from vizd.diagnosis.incidents.tracking.grouping import Groups
-from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks
+from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks, end_whole_outage
 from vizd.diagnosis.incidents.tracking.measurements import Measurements
 from vizd.diagnosis.incidents.tracking.observation import Observer
-from vizd.diagnosis.incidents.tracking.outage_bound import follow_recovery, update_bound
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL
 from vizd.diagnosis.incidents.tracking.rebuild import rebuild_from_findings
 from vizd.diagnosis.incidents.tracking.record import Record
@@ -157,8 +156,7 @@ class Incidents:
             take_back_restarts(self._cluster.members, record.absences)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             self._downtime.date_starts(record)
-            count_outages(record, self._cluster)
-            update_bound(record, self._cluster, self._downtime.backlog)
+            count_outages(record, self._cluster, self._downtime)
             self._downtime.date_ends(record)
 
     def _has_overdue_change(self) -> bool:
@@ -187,7 +185,7 @@ class Incidents:
         self._end_incidents_that_are_over(now_ms)
         self._measure_due(now_ms)
         for record in self._groups.records.values():
-            has_recovered = follow_recovery(record, self._cluster, self._downtime.backlog)
+            has_recovered = end_whole_outage(record, self._cluster)
             if condense(record, now_ms) or drop_disproved_risks(record, self._cluster.shards.evidence) or has_recovered:
                 self._descriptions.note_change([record])
         self._responses.follow(self._groups.records.values())

@@ -96,8 +96,8 @@ class Stopwatch(NamedTuple):
 
     @classmethod
     def of_spans(cls, spans: Sequence[_EndedSpan]) -> Stopwatch:
-        """Return a paused stopwatch that has counted some spans."""
-        paused_ms = max((to_ms for _, to_ms in spans), default=0)
+        """Return a paused stopwatch that has counted some spans. There must be at least one."""
+        paused_ms = max(to_ms for _, to_ms in spans)
         return cls(_covered_ms(spans), None, paused_ms, _join_ended(spans))
 
     def follow(self, starts_ms: Sequence[int], now_ms: int) -> Stopwatch:

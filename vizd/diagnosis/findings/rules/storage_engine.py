@@ -13,7 +13,7 @@ from vizd.diagnosis.findings.rule import Guidance, NodeRule, Subjects, Wording, 
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
-from vizd.diagnosis.verdicts.shards.work_timeline import KEEPING_UP
+from vizd.diagnosis.verdicts.shards.stalls import KEEPING_UP
 from vizd.diagnosis.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span, is_l0_stall, subject_of
 from vizd.diagnosis.verdicts.storage.spans import STALL_LASTS_MS, OpenSpan, SpanChange
 

@@ -10,20 +10,24 @@ one has done so. To wait for that would delay each verdict and page after a star
 
 import msgspec
 
+from vizd.diagnosis.incidents.spans import overlap
 from vizd.diagnosis.incidents.tracking.absence import BACK, NEW_PROCESS, Absence
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.event import NEVER_MS, Event
+from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS, Event
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.pause import READING_MS, RECONNECT_MS
 from vizd.diagnosis.verdicts.status import TALKING
+from vizd.diagnosis.verdicts.timings import LONGEST_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED, SILENT
 
 __all__ = ["Backlog", "Downtime"]
 
 _CATCH_UP_MS = 2 * RECONNECT_MS
 """Within this time after the start, the nodes reconnect and deliver their buffers, and the verdicts follow."""
+_UNNOTICED_MS = 5_000
+"""The verdict of a shard shows within this time of its last write that it has stopped."""
 _KEPT_MS = 600_000
 """The evidence is kept for this time after the start, because a finding can close minutes after its condition."""
 
@@ -184,6 +188,45 @@ class Downtime:
         if not lost or not (has_lost_majority or status.latest_leader in lost) or self._has_written_since(shard):
             return None
         return max(*lost.values(), self.backlog.last_write_ms.get(shard, 0))
+
+    def _may_have_stopped(self, shard: int, record: Record) -> bool:
+        """Return whether the cause of an outage that is noticed just after the start can lie in the downtime."""
+        replicas = self._cluster.statuses.shards[shard].replicas
+        if shard in self.backlog.last_write_ms or any(map(self._is_unheard, replicas)):
+            return True
+        pause = (self.backlog.from_ms, self.backlog.to_ms)
+        if any(each.node in replicas and overlap(each.span, pause) for each in record.absences):
+            return True
+        # Rules date a failure of storage by the arrival of its events, so an older one seems to begin at the reconnect.
+        failures = (each for each in record.lasting if each.stops_replicas and each.node in replicas)
+        return any(each.from_ms <= self.backlog.to_ms + RECONNECT_MS for each in failures)
+
+    def earliest_stop_ms(self, shard: int, noticed_ms: int, record: Record) -> int:
+        """Return since when a shard may have taken no writes, if the downtime can hide that; else ``noticed_ms``."""
+        backlog = self.backlog
+        evidence = self._cluster.shards.evidence[shard]
+        worked_ms = evidence.progress.worked_ms - COUNTED_MS
+        # The shard may have stopped just before the downtime, too late for a verdict.
+        has_worked_just_before = 0 <= backlog.from_ms - worked_ms <= _UNNOTICED_MS + COUNTED_MS
+        unobserved_ms = worked_ms if has_worked_just_before else backlog.from_ms
+        if backlog.covers(noticed_ms):
+            # Swim dates only the end of a process. Its disk may have failed earlier, which counted writes would show.
+            failed_ms = max(noticed_ms - LONGEST_SUSPECTING_MS, unobserved_ms)
+            possible_ms = unobserved_ms if evidence.reports_commits else failed_ms
+        elif backlog.is_catching_up(noticed_ms) and self._may_have_stopped(shard, record):
+            possible_ms = unobserved_ms
+        else:
+            return noticed_ms
+        # Fsyncs are dated by their arrival. A write after the outage was noticed says nothing about its start.
+        signs_ms = [worked_ms, self._last_write_ms(shard)] if evidence.reports_commits else []
+        return min(noticed_ms, max([possible_ms, *(at_ms for at_ms in signs_ms if at_ms <= noticed_ms)]))
+
+    def _last_write_ms(self, shard: int) -> int:
+        """Return until when any replica applied writes in the downtime without a stall. A dead leader sends none."""
+        written_ms = self.backlog.last_write_ms.get(shard, 0)
+        replicas = self._cluster.shards.evidence[shard].group.replicas.values()
+        stalls_ms = [replica.stall_from_ms for replica in replicas if replica.stalls_at(written_ms)]
+        return min([written_ms - COUNTED_MS, *stalls_ms])
 
     # What has ended in the downtime.
 

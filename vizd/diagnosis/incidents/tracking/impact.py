@@ -11,10 +11,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from vizd.diagnosis.incidents.incident import Impact
 from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
 from vizd.diagnosis.incidents.tracking.absence import BACK
+from vizd.diagnosis.incidents.tracking.downtime import Downtime
+from vizd.diagnosis.incidents.tracking.outage_bounds import earliest_start_ms, has_ended_too_early, has_recovered
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
-from vizd.diagnosis.verdicts.event import NEVER_MS
+from vizd.diagnosis.verdicts.event import COUNTED_MS, NEVER_MS
 from vizd.diagnosis.verdicts.phrases import duration_text, shard_count, upper_bound_text
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
@@ -22,6 +24,7 @@ from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
 __all__ = [
     "count_outages",
     "drop_disproved_risks",
+    "end_whole_outage",
     "impact_clauses",
     "impact_of",
     "impact_sentences",
@@ -31,7 +34,7 @@ _EXACT_MS = 1_000
 """If a single shard has stopped for certain in all of its outage but this time, the duration needs no "up to"."""
 
 
-def count_outages(record: Record, cluster: Cluster) -> None:
+def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
     statuses = cluster.statuses
     now_ms = cluster.time.now_ms
@@ -62,6 +65,27 @@ def count_outages(record: Record, cluster: Cluster) -> None:
     record.time_stopped = record.time_stopped.follow(stopped_since_ms, now_ms)
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in current], now_ms)
+    if current:
+        from_ms = earliest_start_ms(record, current, cluster, downtime)
+        record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=from_ms))
+    elif record.time_in_outage.running_since_ms is None and has_ended_too_early(record, cluster):
+        ended_ms = record.time_in_outage.paused_ms
+        record.time_in_outage = record.time_in_outage.including(Stopwatch(running_since_ms=ended_ms))
+    else:
+        end_whole_outage(record, cluster)
+
+
+def end_whole_outage(record: Record, cluster: Cluster) -> bool:
+    """Pause ``time_in_outage`` if the shards are known to take writes again, and return whether it has paused now.
+
+    A write can show that without any change of a verdict, so call this each second.
+    """
+    whole = record.time_in_outage
+    has_current_outage = bool(record.outages) and record.outages[-1][1] is None
+    if whole.running_since_ms is None or has_current_outage or not has_recovered(record, cluster):
+        return False
+    record.time_in_outage = whole.until(cluster.time.now_ms)
+    return True
 
 
 def _add_earlier_spells(record: Record, problem: Problem) -> None:
@@ -70,6 +94,9 @@ def _add_earlier_spells(record: Record, problem: Problem) -> None:
         return
     record.outages = join_spans([*record.outages, *problem.earlier])
     spells = Stopwatch.of_spans(problem.earlier)
+    # A spell is dated by the last count of writes, which can have ended at any time in its second.
+    longest_spells = Stopwatch.of_spans([(from_ms - COUNTED_MS, to_ms) for from_ms, to_ms in problem.earlier])
+    record.time_in_outage = record.time_in_outage.including(longest_spells)
     if problem.traits.writes_reason is None:
         record.time_at_risk = record.time_at_risk.including(spells)
     else:
@@ -110,7 +137,6 @@ def drop_disproved_risks(record: Record, shards: Mapping[int, Shard]) -> bool:
     if not record.risk_shards:
         record.time_at_risk = Stopwatch()
         record.time_in_outage = Stopwatch()
-        record.settled_ms = None
         record.outages = []
         record.most_stops = 0
     return bool(disproved)

@@ -74,9 +74,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar risk_shards: all shards that have been at risk in it.
     :ivar no_writes_ms: with ``stopped_ms``, ``resumed_ms`` and ``stopped_spans``, the stored ``time_stopped``.
     :ivar unknown_ms: with ``at_risk_ms``, ``risk_resumed_ms`` and ``risk_spans``, the stored ``time_at_risk``.
-    :ivar time_in_outage: covers these two, and the time in which one of these shards was not seen to work.
-    :ivar settled_ms: ``time_in_outage`` is final up to this time; ``None`` before it is first counted.
-    :ivar onsets: the times since then at which a failure may have begun. ``outage_bound`` keeps these three.
+    :ivar time_in_outage: covers these two, and the time in which an outage was not noticed yet or its end not proved.
     :ivar outages: the times in which shards took no writes or were at risk, in order.
     :ivar most_stops: the most stops of one shard. Those of several shards can overlap, and then are one of ``outages``.
     :ivar has_failed_writes: one of its problems has shown that writes have failed.
@@ -134,8 +132,6 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     response: Response = msgspec.field(default_factory=Response)
     time_in_outage: Stopwatch = Stopwatch()
     restarts_ms: dict[int, int] = {}
-    settled_ms: int | None = None
-    onsets: list[ProblemSpan] = []
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -209,14 +205,10 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         problem.to_ms = max(ended_ms, problem.from_ms)
         self.rules[problem.rule] -= 1
 
-    def end_verdicts(self, end_ms: int) -> None:
+    def end_outages(self, end_ms: int) -> None:
         """Take back the time without writes, or at risk, that was counted after an instant."""
         self.time_stopped = self.time_stopped.until(end_ms)
         self.time_at_risk = self.time_at_risk.until(end_ms)
-
-    def end_outages(self, end_ms: int) -> None:
-        """As ``end_verdicts``, and also for the whole outage and its spans."""
-        self.end_verdicts(end_ms)
         self.time_in_outage = self.time_in_outage.until(end_ms)
         earlier = [(from_ms, to_ms) for from_ms, to_ms in self.outages if from_ms < end_ms]
         self.outages = [(from_ms, earliest(to_ms, end_ms)) for from_ms, to_ms in earlier]
@@ -289,8 +281,6 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.risk_shards |= other.risk_shards
         self.time_at_risk = self.time_at_risk.including(other.time_at_risk)
         self.time_in_outage = self.time_in_outage.including(other.time_in_outage)
-        self.settled_ms = max((each.settled_ms for each in (self, other) if each.settled_ms is not None), default=None)
-        self.onsets = join_spans([*self.onsets, *other.onsets])
         self.outages = join_spans([*self.outages, *other.outages])
         self.most_stops = max(self.most_stops, other.most_stops)
         self.has_failed_writes |= other.has_failed_writes

@@ -41,8 +41,6 @@ leader is elected are not reported."""
 class Progress(msgspec.Struct, array_like=True):
     """The recent writes and elections of one shard. Keyframes store the fields by position.
 
-    Those of 3.1.0 have two further values, which are skipped. A new field must not take their places.
-
     :ivar written_ms: when it has last written; 0 if it never has.
     :ivar gap_ms: about the longest recent time between two writes that was due to the clients.
     :ivar blocked_ms: until when the trouble of a replica was last found to block its writes; 0 if none ever was.
@@ -54,6 +52,8 @@ class Progress(msgspec.Struct, array_like=True):
     :ivar churn: the number of unplanned elections in a row, whether or not it has written between them.
     :ivar resumed_ms: when it last wrote after a short pause in which a write was overdue.
     :ivar earlier_gap_ms: ``gap_ms`` before that pause.
+    :ivar worked_ms: the time of its last write that was not one of the few in a stall. See ``stalls``.
+    :ivar stall_stop: the start and the end of its last pause of work during a stall.
     """
 
     written_ms: int = 0
@@ -68,6 +68,8 @@ class Progress(msgspec.Struct, array_like=True):
     churn: int = 0
     resumed_ms: int = 0
     earlier_gap_ms: int = _MAX_GAP_MS
+    worked_ms: int = 0
+    stall_stop: tuple[int, int] = (0, 0)
 
     def note_write(self, now_ms: int) -> None:
         """Record that the shard has written."""

@@ -8,14 +8,10 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
-from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.shards.commit_indexes import CommitIndexes
 from vizd.diagnosis.verdicts.timings import ENGINE_REPORT_MS
 
-__all__ = ["DEFAULT_SIZE", "Group", "ReplicaEvidence", "TimeSpan"]
-
-TimeSpan = tuple[int, int]
-"""A start and an end, in milliseconds."""
+__all__ = ["DEFAULT_SIZE", "Group", "ReplicaEvidence"]
 
 DEFAULT_SIZE = 3
 """The standard size of a Raft group. A group that seems smaller may have replicas that have not reported yet."""
@@ -49,10 +45,8 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     :ivar applied_ms: when it last reported some, by the clock of the log; else 0.
     :ivar steady_since_ms: since when it has reported them without an unusual pause, up to ``applied_ms``.
     :ivar stall_from_ms: when the last stall of its engine was first reported, and ``last_stall_ms`` when last; else 0.
-    :ivar is_stalled: no write has disproved that stall.
+    :ivar is_stalled: no write has disproved that stall. See ``stalls``.
     :ivar commit_indexes: those that a watcher has reported.
-    :ivar work: the last spans in which it has kept up with its writes. See ``work_timeline``.
-    :ivar ended_stalls: the last stalls that writes have disproved.
     """
 
     first_s: int
@@ -66,13 +60,10 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     last_stall_ms: int = 0
     is_stalled: bool = False
     commit_indexes: CommitIndexes = ()
-    work: list[TimeSpan] = []
-    ended_stalls: tuple[TimeSpan, ...] = ()
 
-    @property
-    def stalls(self) -> tuple[TimeSpan, ...]:
-        """Its last stalls. One that lasts ends at ``NEVER_MS``."""
-        return (*self.ended_stalls, (self.stall_from_ms, NEVER_MS)) if self.is_stalled else self.ended_stalls
+    def stalls_at(self, at_ms: int) -> bool:
+        """Return whether an instant is within its last stall."""
+        return self.stall_from_ms <= at_ms and (self.is_stalled or at_ms < self.last_stall_ms)
 
 
 class Group(msgspec.Struct, array_like=True):

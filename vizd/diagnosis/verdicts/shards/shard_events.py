@@ -20,7 +20,7 @@ from vizd.diagnosis.verdicts.shards.replicas import ReplicaEvidence
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_leader import LeaderJudge
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
-from vizd.diagnosis.verdicts.shards.work_timeline import note_count, note_leader, note_stall, note_write
+from vizd.diagnosis.verdicts.shards.stalls import note_stall, note_stored, note_working
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.replica_fsyncs import FSYNC, ReplicaFsyncs
@@ -157,7 +157,8 @@ class ShardEvents:
         if at_ms - replica.applied_ms > shard.progress.steady_pause_ms:
             replica.steady_since_ms = at_ms
         replica.applied_ms = at_ms
-        note_count(replica, at_ms, begun=event.data["writes_begun"], ended=event.data["writes_ended"])
+        if replica.is_stalled:
+            note_stored(shard, node, at_ms, begun=event.data["writes_begun"], ended=event.data["writes_ended"])
         self._members.note_write(node, shard.leadership.current_winner(self._members), at_ms)
         status = self._statuses.shards.get(number)
         if status is not None and may_be_refuted(status):
@@ -167,6 +168,7 @@ class ShardEvents:
             # A write from before the node's connect, or from a pause of the daemon, says nothing about the present.
             is_buffered = node in self._members and at_ms < self._members[node].stream_observed_from_ms(self._time)
             self._process_commit(number, shard, node, at_ms if is_buffered else self._time.now_ms)
+            note_working(shard, node, at_ms)
         self._members.end_start(node)
         is_doubted = node in self._members and bool(self._members[node].missed_by)
         if self._members.reports or is_doubted or self._members.deaths.is_awaiting_work(node):
@@ -176,8 +178,9 @@ class ShardEvents:
         """Process that an engine reports a stall."""
         shard = None if event.shard is None else self._store.evidence.get(event.shard)
         replica = None if shard is None else shard.group.replicas.get(event.subject_node)
-        if replica is not None and not event.restated:
-            note_stall(replica, event_time_ms(event, self._members, self._time.now_ms))
+        if shard is not None and replica is not None and not event.restated:
+            now_ms = self._time.now_ms
+            note_stall(shard, replica, event_time_ms(event, self._members, now_ms), now_ms)
 
     def _note_contact(self, shard: Shard, at_ms: int) -> None:
         """Process that the replicas which apply writes together with their leader reach each other."""
@@ -246,7 +249,6 @@ class ShardEvents:
         election = read_election(event, self._members, self._time.now_ms, known=known)
         is_new = not election.is_step_down and shard.leadership.add_win(election, is_restated=event.restated)
         shard.leadership.add_election(election)
-        note_leader(shard, election)
         if shard.leadership.election is election:
             self._store.elected.add(number)
             self._note_deposed(known, election)
@@ -291,8 +293,7 @@ class ShardEvents:
             has_risen = shard.leadership.add_commit_index(event.node, event.data["commit_index"])
             if has_risen:
                 self._process_commit(number, shard, event.node, self._time.now_ms)
-                if (replica := shard.group.replicas.get(event.node)) is not None:
-                    note_write(replica, event_time_ms(event, self._members, self._time.now_ms))
+                note_working(shard, event.node, event_time_ms(event, self._members, self._time.now_ms))
         elif event.kind in ("Leads", "Follows"):
             self._process_claim(number, shard, event)
 
@@ -305,7 +306,6 @@ class ShardEvents:
         claim = read_claim(event, self._members, self._time.now_ms)
         known = shard.leadership.election
         shard.leadership.add_claim(claim)
-        note_leader(shard, claim)
         self._store.to_judge.add(number)
         if shard.leadership.election is claim:
             self._store.elected.add(number)

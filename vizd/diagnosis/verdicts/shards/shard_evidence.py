@@ -47,7 +47,6 @@ class Shard(msgspec.Struct, array_like=True):
     :ivar noticed_ms: when the daemon noticed the trouble. This can be some seconds after ``trouble_ms``.
     :ivar progress: its recent writes and elections.
     :ivar move: the last move of one of its replicas; ``None`` if none was reported.
-    :ivar leaders: the time and the winner of its last elections, in order. See ``work_timeline``.
     """
 
     seen_s: int
@@ -61,7 +60,6 @@ class Shard(msgspec.Struct, array_like=True):
     noticed_ms: int = 0
     progress: Progress = msgspec.field(default_factory=Progress)
     move: Move | None = None
-    leaders: tuple[tuple[int, int], ...] = ()
 
     @property
     def nodes(self) -> set[int]:
@@ -99,6 +97,11 @@ class Shard(msgspec.Struct, array_like=True):
     def stalled_ms(self) -> int:
         """Since when one of its replicas stalls; 0 if none does. Unlike ``stalled``, this needs no finding."""
         return min((each.stall_from_ms for each in self.group.replicas.values() if each.is_stalled), default=0)
+
+    @property
+    def stopped_by_stall_ms(self) -> int:
+        """Since when that stall can have stopped it. While a majority writes without it, this is about now."""
+        return max(self.stalled_ms, self.progress.worked_ms)
 
     @property
     def last_stall_ms(self) -> int:

@@ -18,7 +18,6 @@ from vizd.diagnosis.verdicts.shards.shard_events import NewLeader, ShardEvents
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.shards.shard_verdict import ShardJudge
-from vizd.diagnosis.verdicts.shards.work_timeline import note_leader
 from vizd.diagnosis.verdicts.status import FORGOTTEN, ShardStatus, Statuses
 from vizd.diagnosis.verdicts.storage.client_writes import ClientWrites
 from vizd.diagnosis.verdicts.storage.disk_pauses import PauseJudge
@@ -488,9 +487,6 @@ class Shards:
         self.disks.evidence.update(disks)
         for number, shard in self.evidence.items():
             self._store.index.place(number, shard)
-            # A keyframe of 3.1.0 has only the last election.
-            if not shard.leaders and shard.leadership.election is not None:
-                note_leader(shard, shard.leadership.election)
         self._update_usual_size()
         self._update_voting()
         # The stored verdicts were made with these sizes, so they are no reason to judge them again.

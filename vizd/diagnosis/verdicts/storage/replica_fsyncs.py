@@ -13,7 +13,7 @@ from vizd.diagnosis.verdicts.nodes.members import APPLYING_MS, Members
 from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.shards.shard_writes import writing_replicas
-from vizd.diagnosis.verdicts.shards.work_timeline import note_fsync
+from vizd.diagnosis.verdicts.shards.stalls import note_stored, note_working
 from vizd.diagnosis.verdicts.status import Statuses
 from vizd.diagnosis.verdicts.storage.disks import Disks
 from vizd.diagnosis.verdicts.timings import CATCHING_UP_MS
@@ -51,10 +51,11 @@ class ReplicaFsyncs:
         replica = shard.group.replicas[node]
         replica.fsync_s = self._time.second
         replica.missed = 0
+        if replica.is_stalled and not replica.counts_writes:
+            note_stored(shard, node, self._time.now_ms)
         if shard.progress.written_ms // 1_000 != self._time.now_ms // 1_000 and self._shows_write(shard):
             shard.progress.note_write(self._time.now_ms)
-        if not replica.counts_writes:
-            note_fsync(replica, self._time.now_ms, written_ms=shard.progress.written_ms)
+            note_working(shard, shard.leadership.winner, self._time.now_ms)
         may_store_vote = self._time.now_ms - shard.leadership.voted_ms <= _ELECTION_FSYNCS_MS
         if not (replica.counts_writes or may_store_vote) and node in self._members.evidence:
             self._members.note_work(node, self._time.now_ms)
