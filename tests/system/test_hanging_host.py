@@ -79,13 +79,15 @@ class FileAccessTests(Case):
         tokens.write_text(TOKEN)
         node = NodeServer().start()
         self.addCleanup(node.stop)
+        monitor = Webhook()
+        self.addCleanup(monitor.close)
         self.log = folder / "vizd.log"
         self.http_port, self.grpc_port = reserved_port(), reserved_port()
         strace = [program("strace"), "-ff", "-y", "-ttt", "--seccomp-bpf", "-e", f"trace=bind,{FILE_CALLS}"]
         options = [
             *log_options, f"--port={self.http_port}", f"--grpc-port={self.grpc_port}", "--log-level=debug",
             *both_ports(tokens), f"--tls-cert={cert}", f"--tls-key={key}", f"--watch={node}",
-            f"--notify-file={self.receivers}", f"--heartbeat-url=http://127.0.0.1:{self.webhook.port}/",
+            f"--notify-file={self.receivers}", f"--heartbeat-url=http://127.0.0.1:{monitor.port}/",
             f"--incident-dir={folder / 'incidents'}",
         ]  # fmt: skip
         pid_file = folder / "pid"
