@@ -89,7 +89,7 @@ class Player(Simulation):
     def play(self) -> Outcome:
         last_change_s = self._story.last_change_s
         self._play_until(last_change_s + _CALM_S)
-        self._play_until(max((duty.due_s for duty in find_duties(self._story, self._outcome)), default=0))
+        self._play_until(self._last_due_s())
         # An alert is closed a moment after the end of its incident, and at the latest by this deadline.
         closed_s = close_due_s(self._story)
         last_open_s = self._now_s
@@ -97,7 +97,9 @@ class Player(Simulation):
             if self.incidents.newest_open():
                 last_open_s = self._now_s
             awaits_close = self._now_s < closed_s and any(find_open_alerts(self._outcome, self._now_s))
-            if self._now_s >= last_open_s + self._last_message_s() and not awaits_close:
+            is_calm = self._now_s >= last_open_s + self._last_message_s() and not awaits_close
+            # The duty for a lost write can have begun meanwhile.
+            if is_calm and self._now_s >= self._last_due_s():
                 break
             self._step()
         self.end()
@@ -115,6 +117,9 @@ class Player(Simulation):
     def _play_until(self, at_s: float) -> None:
         while self._now_s < at_s:
             self._step()
+
+    def _last_due_s(self) -> float:
+        return max((duty.due_s for duty in find_duties(self._story, self._outcome)), default=0)
 
     def _last_message_s(self) -> float:
         """Return how long the end of the last incident can take. It says why an alert stays open."""
