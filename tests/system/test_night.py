@@ -41,7 +41,7 @@ class NightTests(PageTestCase):
     def test_the_link_of_the_message_opens_the_incident_the_next_morning(self) -> None:
         self.daemon = Daemon(*self.options, twistd=AT_NIGHT)
         self.addCleanup(self.daemon.kill)
-        nodes = RecordedNodes("raft/two-killed", self.daemon.grpc_port, "0.4.2", NIGHT_S, speed=2)
+        nodes = RecordedNodes("raft/two-killed", self.daemon.grpc_port, "0.4.2", NIGHT_S)
         nodes.start()
         self.addCleanup(nodes.stop)
         self.webhook.titles(1)

@@ -1,4 +1,4 @@
-"""Plays a recording of ``tests/real/`` into a running daemon."""
+"""Plays a recording of ``tests/real/`` into a running daemon, in real time."""
 
 import threading
 import time
@@ -13,15 +13,11 @@ __all__ = ["RecordedNodes"]
 class RecordedNodes(threading.Thread):
     """A publisher for each process of the recording. After its end they stay connected."""
 
-    def __init__(self, name: str, grpc_port: int, version: str, behind_s: int = 0, speed: int = 1) -> None:
-        """
-        :param behind_s: how far the clocks of the nodes are behind.
-        :param speed: how many seconds of the recording are played in one second.
-        """
+    def __init__(self, name: str, grpc_port: int, version: str, behind_s: int = 0) -> None:
+        """:param behind_s: how far the clocks of the nodes are behind."""
         super().__init__(daemon=True)
         _, self._lines = read_recording(name)
         self._target, self._version, self._behind_s = f"127.0.0.1:{grpc_port}", version, behind_s
-        self._speed = speed
         self._nodes: dict[int, Publisher] = {}
         self._stopping = threading.Event()
 
@@ -31,7 +27,7 @@ class RecordedNodes(threading.Thread):
     def run(self) -> None:
         began_s, start_ms = time.monotonic(), self._now_ms()
         for line in self._lines:
-            if self._stopping.wait(began_s + line["t_ms"] / self._speed / 1_000 - time.monotonic()):
+            if self._stopping.wait(began_s + line["t_ms"] / 1_000 - time.monotonic()):
                 return
             node = line["node"]
             if "connect" in line:
@@ -42,7 +38,7 @@ class RecordedNodes(threading.Thread):
             elif "disconnect" in line:
                 self._nodes.pop(node).close(0)
             else:
-                events = [each | {"ts_ms": start_ms + each["ts_ms"] // self._speed} for each in line["events"]]
+                events = [each | {"ts_ms": start_ms + each["ts_ms"]} for each in line["events"]]
                 self._nodes[node].emit_all(VizEvent(**each) for each in events)
 
     def stop(self) -> None:
