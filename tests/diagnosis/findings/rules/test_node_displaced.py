@@ -94,6 +94,31 @@ class NodeDisplacedTests(ScriptedTests):
         self.assertEqual(self.cluster.reasons(), {"no-leader": 12})
         self.assertFalse(self.is_open())
 
+    def lose_majority(self) -> None:
+        """Let the other process report the same shards, as a node of another cluster does. Then let db-2 die."""
+        self.displace()
+        self.cluster.report("Confirm", [3], by=[1, 2])
+        self.cluster.open_shards(3)
+        self.cluster.close(2)
+        self.cluster.report("Confirm", [2], by=[1])
+        self.cluster.wait(2)
+
+    def test_the_other_process_is_no_replica_after_the_death_is_confirmed(self) -> None:
+        self.lose_majority()
+        self.assertEqual(self.cluster.reasons(), {"no-majority": 12})
+
+    def test_it_is_one_when_it_is_accepted_or_wins_an_election(self) -> None:
+        for show_work in (
+            lambda: self.cluster.forget(3),
+            lambda: self.cluster.report("Alive", [3], by=[1]),
+            lambda: self.cluster.send(self.cluster.election(3, 0, 5), publisher=OTHER),
+        ):
+            self.setUp()
+            self.lose_majority()
+            show_work()
+            self.cluster.wait(2)
+            self.assertNotIn("no-majority", self.cluster.reasons())
+
     def test_a_silence_accepts_nothing(self) -> None:
         self.cluster.send(marks=[SilenceRequest(60_000, (3,)).to_mark()])
         self.displace()

@@ -152,7 +152,7 @@ class Absences:
             return
         kind = _kind_of(status)
         # The others miss a twin, or a start that hangs. That shows no broken link.
-        if kind == PARTITIONED and self._cluster.members.deaths.is_held_dead(status.node):
+        if kind == PARTITIONED and self._cluster.members.deaths.is_held_dead_by_name(status.node):
             kind = DEAD
         if kind is not None:
             self._process_away(status, kind)
@@ -175,7 +175,7 @@ class Absences:
         away_ms = missed_ms or away_ms
         # A process that has never worked was no return.
         deaths = self._cluster.members.deaths
-        if deaths.is_beyond_doubt(status.node):
+        if deaths.is_held_dead_by_name(status.node) and deaths.is_beyond_doubt(status.node):
             away_ms = min(away_ms, deaths.by_node[status.node].since_ms)
 
         absence = self._absence_of_process(status.node, kind, away_ms)

@@ -1,8 +1,9 @@
 """Whether a node whose process has ended without a leave is back. A new connection does not show that.
 
 The *successor*, which is the next process with the number of the node, can fail or hang in its start. It can also be a
-*twin*: a process with the same name that was refused while the node still ran, such as one of a test cluster. So the
-``Death`` of the node lasts until it is seen alive or working. ``contests`` follows refused processes with other names.
+*twin*: a process that was refused while the node still ran, such as one of a test cluster. So the ``Death`` of the node
+lasts until it is seen alive or working. A twin with another name is a *rival*. The shards treat both alike, but
+``contests`` decides whether a rival may keep the number.
 """
 
 from collections.abc import Callable, Mapping
@@ -49,6 +50,7 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     :ivar has_twin_worked: that twin has worked before ``ended_ms``, and so probably in another cluster.
     :ivar runs_until_ms: a further process was refused while the twin had the number. It may be the node, and counts as
         running until this time.
+    :ivar is_of_rival: the twin has another name.
     """
 
     incarnation: int
@@ -64,6 +66,12 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     sightings: Sightings = Sightings()
     last_start_ms: int = 0
     is_slow: bool = False
+    is_of_rival: bool = False
+
+    @property
+    def is_of_namesake(self) -> bool:
+        """Whether the successor is a twin with the name of the node."""
+        return self.is_of_twin and not self.is_of_rival
 
     @property
     def is_unseen(self) -> bool:
@@ -99,7 +107,7 @@ class Deaths:
 
     def is_still_down(self, node: int) -> bool:
         """Return whether a node counted as failed, and its successor has not changed that."""
-        return self.is_held_dead(node) and self.by_node[node].was_down
+        return self.is_held_dead_by_name(node) and self.by_node[node].was_down
 
     def is_beyond_doubt(self, node: int) -> bool:
         """Return whether a node is held dead, and its successor is a twin, is slow, or follows a failed start."""
@@ -113,14 +121,14 @@ class Deaths:
         return node in self.by_node and bool(self.by_node[node].died_ms)
 
     def is_displaced(self, node: int) -> bool:
-        """Return whether a node is dead, and a twin has its number."""
+        """Return whether a node is dead, and a twin with its name has its number."""
         death = self.by_node.get(node)
-        return death is not None and death.is_of_twin and death.is_confirmed
+        return death is not None and death.is_of_namesake and death.is_confirmed
 
     def has_unseen_twin(self, node: int) -> bool:
-        """Return whether a twin has the number of a node, and nothing shows that one of them works with the others."""
+        """Return whether a twin has the number and the name of a node, and neither is known to work with the others."""
         death = self.by_node.get(node)
-        return death is not None and death.is_of_twin and death.is_unseen and not death.runs_until_ms
+        return death is not None and death.is_of_namesake and death.is_unseen and not death.runs_until_ms
 
     def twins_without_work(self) -> set[int]:
         """Return the nodes whose number a twin has that is not known to have worked elsewhere."""
@@ -131,6 +139,13 @@ class Deaths:
         death = self.by_node.get(node)
         # An idle node without Swim has nothing to publish.
         return death is not None and death.is_confirmed and (death.is_of_twin or self._members[node].reports_swim)
+
+    def is_held_dead_by_name(self, node: int) -> bool:
+        """Return whether a node is held dead, and no rival has given its number another name.
+
+        A rival runs, so a sentence with its name must not call it dead.
+        """
+        return self.is_held_dead(node) and not self.by_node[node].is_of_rival
 
     def end(self, node: int) -> None:
         """End the death of a node, if it has one."""
@@ -144,18 +159,23 @@ class Deaths:
         """Process that the daemon has refused a publisher, because another one has its number."""
         node = refused.node
         member = self._members.get(node)
+        now_ms = self._time.now_ms
+        if node in self.by_node and refused == self._contests.displaced_process(node):
+            self._note_running(node, self.by_node[node])
         if member is None or member.name != refused.name or not refused.is_node_itself:
             return
-        now_ms = self._time.now_ms
         if member.incarnation in member.twins_ms and member.stream == TALKING:
             # After a restart of the daemon, the twin can connect first. Only Swim then shows the end of the node.
             unnoticed = Death(refused.incarnation, now_ms, died_ms=now_ms, is_of_twin=True, has_twin_worked=True)
-            self.by_node[node] = replace(self.by_node.get(node, unnoticed), runs_until_ms=now_ms + RETRYING_MS)
-            self._on_change(node)
+            self._note_running(node, self.by_node.get(node, unnoticed))
         if refused.incarnation not in member.twins_ms:
             newest = [*member.twins_ms.items(), (refused.incarnation, now_ms)][-_MAX_TWINS:]
             # The mapping is replaced, because the copies for keyframes share it.
             member.twins_ms = dict(newest)
+
+    def _note_running(self, node: int, death: Death) -> None:
+        self.by_node[node] = replace(death, runs_until_ms=self._time.now_ms + RETRYING_MS)
+        self._on_change(node)
 
     def process_stream_end(self, node: int) -> None:
         """Process that a member has ceased to talk."""
@@ -182,14 +202,14 @@ class Deaths:
         member = self._members[node]
         # A watcher connects only when its node answers. A simulation says nothing about a real node.
         is_same_kind = not member.is_watched and is_simulated(member.incarnation) == is_simulated(before.incarnation)
-        is_followed = member.is_restart and is_same_kind and self._contests.displaced_process(node) is None
-        if death is None or before.left_ms is not None or not is_followed:
+        if death is None or before.left_ms is not None or not (member.is_restart and is_same_kind):
             self.end(node)
             return
         now_ms = self._time.now_ms
         # The process may have ended at any time since the daemon has ended its stream.
         died_ms = now_ms if before.stream == INTERRUPTED else before.away_ms or now_ms
         was_displaced = death.is_of_twin and death.is_confirmed
+        is_rival = self._has_rival(node)
         self.by_node[node] = replace(
             death,
             died_ms=death.died_ms or died_ms,
@@ -197,10 +217,14 @@ class Deaths:
             was_down=death.was_down or was_dead or was_displaced or now_ms - died_ms >= _OVERDUE_MS,
             failed_starts=death.failed_starts + (bool(death.died_ms) and not death.is_of_twin),
             last_start_ms=died_ms - before.process_ms,
-            is_of_twin=publisher.incarnation in before.twins_ms,
+            is_of_twin=is_rival or publisher.incarnation in before.twins_ms,
+            is_of_rival=is_rival,
             has_twin_worked=not member.is_new,
             runs_until_ms=0,
         )
+
+    def _has_rival(self, node: int) -> bool:
+        return self._contests.displaced_process(node) is not None
 
     def _is_unprobed(self, node: int) -> bool:
         """Return whether each member that could report a node has confirmed it, and so no longer probes it."""
@@ -279,7 +303,10 @@ class Deaths:
         """End the deaths against which time has decided."""
         now_ms = self._time.now_ms
         for node, death in list(self.by_node.items()):
-            if 0 < death.runs_until_ms <= now_ms:
+            if death.is_of_rival and not self._has_rival(node):
+                # An operator has accepted the rival.
+                self.end(node)
+            elif 0 < death.runs_until_ms <= now_ms:
                 self.by_node[node] = replace(death, runs_until_ms=0)
                 self._on_change(node)
             elif death.died_ms and not death.runs_until_ms and self._is_over(node, death):

@@ -99,11 +99,11 @@ class ReplicaFsyncs:
         """
         members = self._members
         open_ms = self._time.now_ms - shard.group.replicas[node].first_s * 1_000
-        # The fsyncs of a process with another name may belong to another cluster. ``deaths`` judges those of a twin.
-        if open_ms < CATCHING_UP_MS or members.contests.is_intruder(node):
+        if open_ms < CATCHING_UP_MS:
             return
         leader = shard.leadership.current_winner(members)
         if {node, leader} <= writing_replicas(shard, self._time):
+            # The fsyncs of a twin may belong to another cluster. ``deaths`` judges that.
             members.deaths.note_teamwork(node)
             if node != leader and not members.deaths.is_intruder(node):
                 members[node].note_contact()
