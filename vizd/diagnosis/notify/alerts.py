@@ -2,7 +2,8 @@
 
 A pager is a receiver that keeps an alert open until a request with the same key closes it. It rings only for a new
 key, so each piece of bad news opens another alert. The end of the incident closes them, one request each.
-Only an alert about lost data is left to a person, because the end of its incident brings no data back.
+Only an alert about lost data is left to a person, because the end of its incident brings no data back. If the loss has
+grown since that alert, the end is added to it as an *addendum*.
 """
 
 from collections.abc import Callable, Mapping
@@ -80,6 +81,10 @@ class Alerts:
         """Return whether an incident with lost data has ended before it could ring, and may ring now."""
         return False
 
+    def may_add_to_loss(self, notice: Notice) -> bool:
+        """Return whether an alert that stays open lacks the addendum of its incident, and may get it now."""
+        return False
+
     def mentions_open_loss(self, *, has_pager: bool) -> bool:
         """Return whether the end of an incident with lost data says that an alert stays open.
 
@@ -113,6 +118,12 @@ class _PagerAlerts(Alerts):
         """Whether the alert about lost data outlasts its incident. With a fixed key, it would mute the next outage."""
         return not self._receiver.fixed_alert
 
+    def choose(self, notice: Notice, cluster_name: str | None, *, is_new: bool) -> str:
+        # With the same key, the pager rings only if a person has resolved the alert before it named the whole loss.
+        if self._lacks_addendum(notice):
+            return self._about_loss(notice)[-1]
+        return super().choose(notice, cluster_name, is_new=is_new)
+
     def record_attempt(self, notice: Notice, alert: str, *, is_bad: bool) -> None:
         super().record_attempt(notice, alert, is_bad=is_bad)
         knowledge = self._knowledge(notice)
@@ -138,13 +149,22 @@ class _PagerAlerts(Alerts):
 
     def needs_end(self, notice: Notice) -> bool:
         awaits_unknown = notice.is_lost and bool(self._knowledge(notice).alerts)
-        return awaits_unknown or bool(self.to_close(notice)) or self._has_unknown_loss(notice)
+        lacks_loss = self._has_unknown_loss(notice) or self._lacks_addendum(notice)
+        return awaits_unknown or bool(self.to_close(notice)) or lacks_loss
 
     def has_missed_loss(self, notice: Notice) -> bool:
         return self._has_unknown_loss(notice) and not self._knowledge(notice).is_muted
 
     def _has_unknown_loss(self, notice: Notice) -> bool:
         return notice.has_ended_with_loss and notice.stake.has_loss_beyond(self._knowledge(notice).confirmed)
+
+    def may_add_to_loss(self, notice: Notice) -> bool:
+        return self._lacks_addendum(notice) and not self._knowledge(notice).is_muted
+
+    def _lacks_addendum(self, notice: Notice) -> bool:
+        has_grown = notice.has_ended_with_loss and notice.known.losses.have_grown and not notice.is_lost
+        knows_end = self._knowledge(notice).confirmed.level == ENDED
+        return has_grown and not knows_end and bool(self._about_loss(notice)) and not self._has_unknown_loss(notice)
 
     def mentions_open_loss(self, *, has_pager: bool) -> bool:
         return self._leaves_loss_open

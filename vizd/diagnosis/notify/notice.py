@@ -211,6 +211,7 @@ class Notice(msgspec.Struct):
         if losses:
             self.pages += 1
             self.known.faults |= losses
+            self.known.losses.accept(incident, losses, now_ms)
             self._add_reports(losses)
 
     @property
@@ -229,7 +230,8 @@ class Notice(msgspec.Struct):
         return Report(fault, f"{self.id} {self.pages}")
 
     def _add_reports(self, faults: Collection[Fault]) -> None:
-        earlier = (report for report in self.reports if report.fault not in faults)
+        # A further page about a loss does not replace the earlier one, whose alert has to stay open.
+        earlier = (report for report in self.reports if report.fault not in faults or report.fault.is_loss)
         self.reports = frozenset([*earlier, *map(self._report_of, faults)])
 
     def _drop_ended_reports(self) -> None:

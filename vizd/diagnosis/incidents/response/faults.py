@@ -3,6 +3,7 @@
 The kinds are stored.
 """
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from vizd.diagnosis.incidents.incident import Incident
@@ -21,6 +22,7 @@ __all__ = [
     "SEVERITY",
     "Fault",
     "PresentFaults",
+    "away_nodes_of",
     "fault_of",
 ]
 
@@ -66,6 +68,11 @@ GROWTH = Fault("growth")
 """An outage has doubled, after its further shards had paged once."""
 
 
+def away_nodes_of(faults: Iterable[Fault]) -> set[int]:
+    """Return the nodes whose absence is among some faults."""
+    return {fault.node for fault in faults if fault.kind == AWAY and fault.node is not None}
+
+
 def fault_of(problem: Problem) -> Fault:
     """Return the fault that a problem shows."""
     traits = problem.traits
@@ -98,6 +105,11 @@ class PresentFaults(NamedTuple):
 
     starts_ms: dict[Fault, int | None]
     critical: set[Fault]
+
+    @property
+    def away_nodes(self) -> set[int]:
+        """The nodes that are down, or may turn out to be."""
+        return away_nodes_of(self.starts_ms)
 
     @classmethod
     def of(cls, incident: Incident) -> PresentFaults:

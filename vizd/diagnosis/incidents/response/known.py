@@ -26,6 +26,7 @@ from vizd.diagnosis.incidents.response.faults import (
     Fault,
     PresentFaults,
 )
+from vizd.diagnosis.incidents.response.known_losses import KnownLosses
 from vizd.diagnosis.incidents.response.known_outage import KnownOutage, outage_size
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME
@@ -106,6 +107,7 @@ class Known(msgspec.Struct):
     are_flushes_slow: bool = False
     overdue_ms: dict[str, int] = {}
     lacks_nodes: bool = False
+    losses: KnownLosses = msgspec.field(default_factory=KnownLosses)
 
     def has(self, fault: Fault) -> bool:
         """Return whether people know a fault of a node, or a loss."""
@@ -126,6 +128,8 @@ class Known(msgspec.Struct):
         self._take_late_evidence(incident, present, circumstances.silenced)
         self._forget_disproved(incident, present)
         unnamed = self._find_unknown(incident, present, circumstances) - self._excuse_flushes(incident, present, now_ms)
+        further_losses = self.losses.follow(incident, present, self.faults, now_ms)
+        unnamed |= {fault for fault in further_losses if not circumstances.silenced.covers(fault)}
         unknown = unnamed - self._excuse_disks(present, now_ms)
         # The message that first names a fault must not be good news. A disk is named only when its node is back.
         nameable = unknown | {fault for fault in unnamed if Fault(AWAY, fault.node) not in present.starts_ms}
@@ -145,9 +149,10 @@ class Known(msgspec.Struct):
     def find_silenced(self, incident: Incident, circumstances: Circumstances) -> set[Fault]:
         """Return what ``follow`` would return if all silences ended now. Nothing changes."""
         unsilenced = circumstances._replace(silenced=Silenced())
-        # Only the outage is changed in place.
+        # Only these parts are changed in place.
         outage = replace(self.outage, shards=dict(self.outage.shards))
-        return replace(self, outage=outage).follow(incident, unsilenced)
+        copy = replace(self, outage=outage, losses=replace(self.losses))
+        return copy.follow(incident, unsilenced)
 
     def accept(self, incident: Incident, circumstances: Circumstances, news: Collection[Fault] = ()) -> set[Fault]:
         """Take all that is wrong now as known, also what is too little for news, but nothing that is silenced.
@@ -177,6 +182,7 @@ class Known(msgspec.Struct):
         # A disk that is full has run out.
         named |= {Fault(LOW_SPACE, fault.node) for fault in added if fault.kind == FULL_DISK}
         self.faults |= added | {each for each in named if each.is_of_node and not circumstances.silenced.covers(each)}
+        self.losses.accept(incident, reported, circumstances.now_ms)
 
         outage = self.outage
         if any(fault.is_of_node for fault in added - _gossip_of(incident)):
@@ -200,6 +206,7 @@ class Known(msgspec.Struct):
         self.faults |= other.faults
         self.ends_ms = tuple(dict([*other.ends_ms, *self.ends_ms]).items())
         self.outage.include(other.outage, shared_shards)
+        self.losses.include(other.losses)
         self.page_ms = max(self.page_ms, other.page_ms)
         self.news_ms = max(self.news_ms, other.news_ms)
         self.are_flushes_slow |= other.are_flushes_slow

@@ -4,6 +4,7 @@ While its problems last, an incident is described in the present tense. From the
 tense, although it stays open for some time.
 """
 
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from vizd.diagnosis.incidents.incident import (
     Headline,
     Impact,
     Incident,
+    LossExtent,
     Outline,
 )
 from vizd.diagnosis.incidents.response.faults import ANY_LOSS, Fault, fault_of
@@ -115,6 +117,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         sentences=_further_sentences(record, parts, labels),
         worst=_worst_problem(record),
         losses=_losses(record),
+        loss_extents=_loss_extents(record),
     )
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
@@ -288,6 +291,20 @@ def _losses(record: Record) -> tuple[Fault, ...]:
         if rule in record.rules and (is_unrecovered or not RULES_BY_NAME[rule].traits.recovery_keeps_data):
             losses.append(ANY_LOSS)
     return tuple(dict.fromkeys(losses))
+
+
+def _loss_extents(record: Record) -> tuple[LossExtent, ...]:
+    by_fault: dict[Fault, list[Problem]] = defaultdict(list)
+    for problem in _loss_problems(record):
+        by_fault[fault_of(problem)].append(problem)
+    extents = []
+    for fault, problems in by_fault.items():
+        traits = problems[0].traits
+        # A flush that is overdue has lost nothing yet.
+        is_dated = traits.loses_data_at_start and not traits.recovery_keeps_data
+        newest_ms = max(problem.from_ms for problem in problems) if is_dated else None
+        extents.append(LossExtent(*fault, len(problems), newest_ms))
+    return tuple(extents)
 
 
 def _overdue_flushes(record: Record) -> tuple[str, ...]:

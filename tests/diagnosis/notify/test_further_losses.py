@@ -1,0 +1,178 @@
+"""What people learn when a node whose loss has paged loses the writes of further shards."""
+
+from dataclasses import replace
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.actions import HOUR_MS, acknowledge
+from tests.support.folds.notified_cluster import NotifiedCluster
+from tests.support.notifications import FakeReceiver, ended, opened
+from tests.support.schedules import SETTINGS, ScheduleCase, with_loss
+from vizd.diagnosis.incidents.incident import Incident, LossExtent
+from vizd.diagnosis.incidents.response.silenced import Silenced
+from vizd.diagnosis.notify.inputs import Situation
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.schedule import Schedule
+
+_LOSS = "loss by writes-lost"
+
+
+class EventTests(SynchronousTestCase):
+    """Node 1 counts the writes of six shards."""
+
+    def setUp(self) -> None:
+        self.cluster = NotifiedCluster(shards=6, leaders=[1])
+        self.is_disk_full = False
+        self.count(20)
+
+    def count(self, seconds: int, *, skipping: int | None = None, overdue: int | None = None) -> None:
+        cluster = self.cluster
+        for _ in range(seconds):
+            events = [
+                cluster.event("Lsm.Operations", 1, owner=shard, node=1, writes_begun=9, writes_ended=9 - is_skipping)
+                for shard in cluster.shards
+                for is_skipping in [shard == skipping]
+            ]
+            if overdue is not None:
+                events.append(cluster.event("Lsm.WritesOverdue", 1, owner=overdue, node=1, count=1))
+            if self.is_disk_full:
+                events.append(cluster.event("Lsm.DiskProbeFailed", 1, node=1, full=True))
+            else:
+                events.append(cluster.event("Lsm.DiskProbe", 1, node=1, free_bytes=60 << 30, total_bytes=100 << 30))
+            cluster.send(*events)
+            cluster.wait(0.95)
+
+    def lose_write(self, shard: int, then_s: int = 35) -> None:
+        self.count(1, skipping=shard)
+        self.count(4)
+        self.count(1, overdue=shard)
+        self.count(then_s)
+
+    def pages(self) -> list[str]:
+        """Return the shards in the title of each page about a loss."""
+        titles = (title for title in self.cluster.titles() if title.startswith("CRITICAL: Writes to"))
+        return [title.removeprefix("CRITICAL: Writes to ").partition(" on node 1")[0] for title in titles]
+
+    def test_a_loss_that_begins_after_the_page_pages_and_ends_the_acknowledgement(self) -> None:
+        self.lose_write(3)
+        self.cluster.request(acknowledge(self.cluster.one().id, duration_ms=HOUR_MS))
+        self.lose_write(0)
+        self.assertEqual(self.pages(), ["shard 3", "shards 0 and 3"])
+        self.assertIsNone(self.cluster.one().acknowledgement)
+
+    def test_it_pages_after_a_restart_of_the_daemon_and_only_then(self) -> None:
+        self.lose_write(3)
+        self.cluster.restart_daemon(has_log=True)
+        self.cluster.reconnect(1, 2, 3)
+        self.count(20)
+        self.assertEqual(self.pages(), ["shard 3"])
+        self.lose_write(0)
+        self.assertEqual(self.pages(), ["shard 3", "shards 0 and 3"])
+
+    def test_a_loss_that_had_begun_before_the_page_does_not(self) -> None:
+        self.lose_write(3, then_s=8)
+        self.lose_write(0)
+        self.assertIn("shards 0 and 3", self.cluster.one().title)
+        self.assertEqual(self.pages(), ["shard 3"])
+
+    def test_a_series_pages_twice(self) -> None:
+        for shard in range(4):
+            self.lose_write(shard, then_s=100)
+        self.assertEqual(self.pages(), ["shard 0", "shards 0 and 1"])
+
+    def test_a_full_disk_explains_further_losses_until_it_has_space(self) -> None:
+        self.is_disk_full = True
+        self.lose_write(0)
+        self.lose_write(1)
+        self.lose_write(2, then_s=0)
+        self.is_disk_full = False
+        self.count(60)
+        self.assertIn("2 on node 1", self.cluster.one().title)
+        self.assertEqual(self.pages(), ["shard 0"])
+        self.lose_write(5)
+        self.assertRegex(self.pages()[1], " 5$")
+
+
+class ScheduleTests(ScheduleCase):
+    receiver = "pager"
+
+    def loss(self, incident: Incident, problem_count: int, newest_s: float = 0) -> Incident:
+        """Return an incident with this many lost writes on node 1. By default, all began before the first page."""
+        extent = LossExtent(_LOSS, 1, problem_count, round(1_000 * newest_s))
+        headline = replace(incident.headline, losses=((_LOSS, 1),), loss_extents=(extent,))
+        return replace(with_loss(incident), headline=headline, title=f"{problem_count} shards.")
+
+    def use(self, pager: FakeReceiver) -> None:
+        self.schedule = Schedule(SETTINGS, [pager], b"", [], self.now_s)
+
+    def grow(self, name: str = "x") -> str:
+        """Let a loss grow without a page, and return the key of its alert."""
+        alert = self.message(self.loss(opened(name), 1)).alert
+        self.assertEqual(self.during(30, self.loss(opened(name), 4)), [])
+        return alert
+
+    def end(self, problem_count: int = 4, **result: bool) -> list[Message]:
+        return self.during(60, self.loss(ended("x"), problem_count), **result)
+
+    def test_the_alerts_of_both_pages_stay_open(self) -> None:
+        first = self.message(self.loss(opened("x"), 1))
+        self.during(30)
+        second = self.message(self.loss(opened("x"), 2, self.now_s - 20))
+        self.assertNotEqual(first.alert, second.alert)
+        self.assertEqual(self.end(2), [])
+
+    def test_a_series_pages_again_after_ten_minutes_without_a_loss(self) -> None:
+        page_counts = []
+        for count, pause_s in enumerate((1, 30, 590, 590, 610), start=1):
+            self.now_s += pause_s
+            page_counts.append(len(self.during(1, self.loss(opened("x"), count, self.now_s))))
+        self.assertEqual(page_counts, [1, 1, 0, 0, 1])
+
+    def test_a_further_loss_in_a_silence_pages_at_its_end(self) -> None:
+        self.message(self.loss(opened("x"), 1))
+        self.situation = Situation(silenced=Silenced(is_cluster=True))
+        self.assertEqual(self.during(60, self.loss(opened("x"), 2, self.now_s + 1)), [])
+        self.situation = Situation()
+        self.assertEqual(self.kinds(60), ["failure"])
+
+    def test_the_end_adds_the_whole_loss_to_its_alert_and_closes_the_others(self) -> None:
+        alert = self.grow()
+        outage = self.message(self.loss(opened("x", stopped=1), 4)).alert
+        self.restart(self.loss(opened("x", stopped=1), 4))
+        addendum, closing = self.end()
+        self.assertEqual((addendum.alert, addendum.kind, addendum.closes_alert), (alert, "failure", False))
+        self.assertIn("ENDED: 4 shards.", addendum.title)
+        self.assertEqual((closing.alert, closing.closes_alert), (outage, True))
+
+    def test_a_pager_with_notes_gets_it_as_a_note(self) -> None:
+        self.use(FakeReceiver("pager", True, takes_notes=True))
+        alert = self.grow()
+        requests = [(each.alert, each.kind, each.is_update, each.closes_alert) for each in self.end()]
+        self.assertEqual(requests, [(alert, "info", True, False)])
+
+    def test_an_alert_that_is_closed_needs_no_addendum(self) -> None:
+        self.use(FakeReceiver("pager", True, "mine"))
+        self.grow()
+        self.assertEqual([(each.alert, each.closes_alert) for each in self.end()], [("mine", True)])
+
+    def test_nor_does_one_whose_further_losses_are_disproved(self) -> None:
+        self.grow()
+        self.assertEqual(self.end(1), [])
+
+    def test_two_incidents_that_end_together_have_an_addendum_each(self) -> None:
+        alerts = {name: self.grow(name) for name in "xy"}
+        addenda = self.during(60, *(self.loss(ended(name), 4) for name in "xy"))
+        self.assertEqual({each.incident_id: each.alert for each in addenda}, alerts)
+
+    def test_it_is_tried_again_and_delays_no_page(self) -> None:
+        alert = self.grow()
+        self.assertEqual({each.alert for each in self.end(is_sent=False)}, {alert})
+        page, addendum = self.during(120, opened("y"))
+        self.assertEqual((page.incident_id, addendum.alert), ("y", alert))
+
+    def test_it_waits_for_the_end_of_a_silence(self) -> None:
+        alert = self.grow()
+        self.situation = Situation(silenced=Silenced(is_cluster=True))
+        self.assertEqual(self.end(), [])
+        self.situation = Situation()
+        self.assertEqual([each.alert for each in self.during(60)], [alert])
