@@ -96,6 +96,19 @@ class FailureTests(SynchronousTestCase):
         self.cluster.wait(120)
         self.assertEqual(self.cluster.titles()[5:], ["ENDED: Node 3 was in a restart loop."])
 
+    def test_a_node_that_stays_down_in_such_a_loop_pages_once_because_no_page_has_named_the_loop(self) -> None:
+        self.crash(3, times=3)
+        known_count = len(self.cluster.received)
+        self.cluster.kill(3)
+        self.cluster.wait(25)
+        self.assertEqual(self.cluster.titles()[known_count:], ["CRITICAL: Node 3 is in a restart loop."])
+        # Its supervisor waits longer after each crash.
+        self.cluster.revive(3)
+        self.cluster.wait(68)
+        self.cluster.kill(3)
+        self.cluster.wait(50)
+        self.assertEqual(len(self.cluster.received), known_count + 1)
+
     def test_the_death_of_another_node_during_a_loop_is_sent_at_once(self) -> None:
         self.crash(3, times=5)
         self.cluster.kill(3)

@@ -25,7 +25,9 @@ from vizd.diagnosis.incidents.response.faults import (
     SEVERITY,
     Fault,
     PresentFaults,
+    away_nodes_of,
 )
+from vizd.diagnosis.incidents.response.known_loops import KnownLoops
 from vizd.diagnosis.incidents.response.known_losses import KnownLosses
 from vizd.diagnosis.incidents.response.known_outage import KnownOutage, outage_size
 from vizd.diagnosis.incidents.response.silenced import Silenced
@@ -108,6 +110,7 @@ class Known(msgspec.Struct):
     overdue_ms: dict[str, int] = {}
     lacks_nodes: bool = False
     losses: KnownLosses = msgspec.field(default_factory=KnownLosses)
+    loops: KnownLoops = msgspec.field(default_factory=KnownLoops)
 
     def has(self, fault: Fault) -> bool:
         """Return whether people know a fault of a node, or a loss."""
@@ -124,6 +127,7 @@ class Known(msgspec.Struct):
         """
         now_ms = circumstances.now_ms
         present = PresentFaults.of(incident)
+        self._forget_stuck_loops(incident, present, circumstances)
         self._forget_ended(incident, present, circumstances)
         self._take_late_evidence(incident, present, circumstances.silenced)
         self._forget_disproved(incident, present)
@@ -151,7 +155,7 @@ class Known(msgspec.Struct):
         unsilenced = circumstances._replace(silenced=Silenced())
         # Only these parts are changed in place.
         outage = replace(self.outage, shards=dict(self.outage.shards))
-        copy = replace(self, outage=outage, losses=replace(self.losses))
+        copy = replace(self, outage=outage, losses=replace(self.losses), loops=replace(self.loops))
         return copy.follow(incident, unsilenced)
 
     def accept(self, incident: Incident, circumstances: Circumstances, news: Collection[Fault] = ()) -> set[Fault]:
@@ -182,6 +186,7 @@ class Known(msgspec.Struct):
         # A disk that is full has run out.
         named |= {Fault(LOW_SPACE, fault.node) for fault in added if fault.kind == FULL_DISK}
         self.faults |= added | {each for each in named if each.is_of_node and not circumstances.silenced.covers(each)}
+        self.loops.named |= circumstances.silenced.uncovered(incident.headline.looping_nodes)
         self.losses.accept(incident, reported, circumstances.now_ms)
 
         outage = self.outage
@@ -207,6 +212,7 @@ class Known(msgspec.Struct):
         self.ends_ms = tuple(dict([*other.ends_ms, *self.ends_ms]).items())
         self.outage.include(other.outage, shared_shards)
         self.losses.include(other.losses)
+        self.loops.include(other.loops)
         self.page_ms = max(self.page_ms, other.page_ms)
         self.news_ms = max(self.news_ms, other.news_ms)
         self.are_flushes_slow |= other.are_flushes_slow
@@ -258,6 +264,14 @@ class Known(msgspec.Struct):
         is_only_renamed = disproved == {ANY_LOSS} and incident.impact.may_have_lost_data
         self.are_flushes_slow |= bool(disproved) and not is_only_renamed
         self.faults -= disproved
+
+    def _forget_stuck_loops(self, incident: Incident, present: PresentFaults, circumstances: Circumstances) -> None:
+        """Remove the absence of a node that stays down in a restart loop of which people do not know."""
+        now_ms = circumstances.now_ms
+        pause = circumstances.pause
+        long_over = (fault for fault, at_ms in self.ends_ms if now_ms - pause.may_have_lasted_ms(at_ms) >= _BACK_MS)
+        self.loops.follow(incident.headline.looping_nodes, present.away_nodes, away_nodes_of(long_over), now_ms)
+        self.faults -= {Fault(AWAY, node) for node in self.loops.pop_stuck(now_ms, pause)}
 
     def _forget_ended(self, incident: Incident, present: PresentFaults, circumstances: Circumstances) -> None:
         """Remove the faults of nodes that have been over for long enough, and note the end of the others."""
