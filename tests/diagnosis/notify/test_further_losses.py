@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.actions import HOUR_MS, acknowledge
+from tests.support.actions import HOUR_MS, acknowledge, begin
 from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.notifications import FakeReceiver, ended, opened
 from tests.support.schedules import SETTINGS, ScheduleCase, with_loss
@@ -66,6 +66,21 @@ class EventTests(SynchronousTestCase):
         self.cluster.reconnect(1, 2, 3)
         self.count(20)
         self.assertEqual(self.pages(), ["shard 3"])
+        self.lose_write(0)
+        self.assertEqual(self.pages(), ["shard 3", "shards 0 and 3"])
+
+    def test_in_a_silence_it_ends_no_acknowledgement(self) -> None:
+        self.lose_write(3)
+        self.cluster.request(acknowledge(self.cluster.one().id, duration_ms=HOUR_MS), begin(duration_ms=HOUR_MS))
+        self.lose_write(0)
+        self.assertIsNotNone(self.cluster.one().acknowledgement)
+
+    def test_a_crash_does_not_explain_a_loss_just_after_the_restart(self) -> None:
+        self.lose_write(3)
+        self.cluster.close(1)
+        self.cluster.report("Suspect", [1], by=[2])
+        self.cluster.wait(3)
+        self.cluster.revive(1)
         self.lose_write(0)
         self.assertEqual(self.pages(), ["shard 3", "shards 0 and 3"])
 
@@ -143,6 +158,12 @@ class ScheduleTests(ScheduleCase):
         self.assertEqual((addendum.alert, addendum.kind, addendum.closes_alert), (alert, "failure", False))
         self.assertIn("ENDED: 4 shards.", addendum.title)
         self.assertEqual((closing.alert, closing.closes_alert), (outage, True))
+
+    def test_it_does_so_after_a_merge(self) -> None:
+        alert = self.grow("y")
+        self.message(opened("x"))
+        self.assertEqual(self.during(5, ended("y", part_of="x"), self.loss(opened("x"), 4)), [])
+        self.assertEqual([each.alert for each in self.end() if not each.closes_alert], [alert])
 
     def test_a_pager_with_notes_gets_it_as_a_note(self) -> None:
         self.use(FakeReceiver("pager", True, takes_notes=True))

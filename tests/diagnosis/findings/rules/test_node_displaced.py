@@ -210,6 +210,31 @@ class NodeDisplacedTests(ScriptedTests):
         self.cluster.wait(25)
         self.assertTrue(self.is_open())
 
+    def lose_the_race(self) -> None:
+        self.refuse()
+        self.cluster.restart_daemon(has_log=True)
+        self.cluster.reconnect(1, 2)
+        self.take_over(wait_s=3)
+        self.refuse(self.cluster.mark(3).publisher)
+
+    def test_such_a_node_is_no_dead_replica_although_swim_no_longer_probes_it(self) -> None:
+        self.cluster.kill(3)
+        self.cluster.start(3)
+        self.cluster.report("Alive", [1], by=[3])
+        self.cluster.open_shards(3)
+        self.cluster.wait(70)
+        self.lose_the_race()
+        self.cluster.close(2)
+        self.cluster.report("Confirm", [2], by=[1])
+        self.cluster.wait(2)
+        self.assertNotIn("no-majority", self.cluster.reasons())
+
+    def test_such_a_node_is_not_called_gone_if_the_others_miss_it(self) -> None:
+        self.lose_the_race()
+        self.cluster.report("Confirm", [3], by=[1, 2])
+        self.cluster.wait(20)
+        self.assertNotIn("node-displaced", self.cluster.rules())
+
     def test_a_name_that_first_connects_after_the_end_is_a_replacement(self) -> None:
         self.refuse()
         self.cluster.close(3)
