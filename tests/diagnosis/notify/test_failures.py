@@ -102,6 +102,7 @@ class FailureTests(SynchronousTestCase):
         self.cluster.kill(3)
         self.cluster.wait(25)
         self.assertEqual(self.cluster.titles()[known_count:], ["CRITICAL: Node 3 is in a restart loop."])
+        self.assertIn("Also: Node 3 died.", self.cluster.received[-1][1].body)
         # Its supervisor waits longer after each crash.
         self.cluster.revive(3)
         self.cluster.wait(68)

@@ -8,7 +8,7 @@ from tests.support.actions import HOUR_MS, acknowledge, begin
 from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.notifications import FakeReceiver, ended, opened
 from tests.support.schedules import SETTINGS, ScheduleCase, with_loss
-from vizd.diagnosis.incidents.incident import Incident, LossExtent
+from vizd.diagnosis.incidents.incident import Incident, Outline
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.message import Message
@@ -90,6 +90,21 @@ class EventTests(SynchronousTestCase):
         self.assertIn("shards 0 and 3", self.cluster.one().title)
         self.assertEqual(self.pages(), ["shard 3"])
 
+    def test_the_warning_that_lost_writes_open_does_not_explain_them(self) -> None:
+        self.lose_write(3, then_s=8)
+        self.lose_write(0)
+        self.lose_write(5)
+        self.assertIn("write-errors", self.cluster.rules())
+        self.assertEqual(self.pages(), ["shard 3", "shards 0, 3 and 5"])
+
+    def test_the_incident_says_which_losses_its_text_has(self) -> None:
+        self.lose_write(3)
+        self.lose_write(0, then_s=120)
+        self.assertIn("to shard 0 on node 1", self.cluster.one().title)
+        self.assertEqual(self.cluster.one().headline.named_losses, ((1, 0),))
+        self.count(60)
+        self.assertEqual(self.cluster.one().headline.named_losses, ((1, 3), (1, 0)))
+
     def test_a_series_pages_twice(self) -> None:
         for shard in range(4):
             self.lose_write(shard, then_s=100)
@@ -111,11 +126,12 @@ class EventTests(SynchronousTestCase):
 class ScheduleTests(ScheduleCase):
     receiver = "pager"
 
-    def loss(self, incident: Incident, problem_count: int, newest_s: float = 0) -> Incident:
-        """Return an incident with this many lost writes on node 1. By default, all began before the first page."""
-        extent = LossExtent(_LOSS, 1, problem_count, round(1_000 * newest_s))
-        headline = replace(incident.headline, losses=((_LOSS, 1),), loss_extents=(extent,))
-        return replace(with_loss(incident), headline=headline, title=f"{problem_count} shards.")
+    def loss(self, incident: Incident, count: int, newest_s: float = 0, *, first: int = 0) -> Incident:
+        """Return an incident in which node 1 has lost writes of some shards; by default before the first page."""
+        newest = Outline(_LOSS, 1, "critical", round(1_000 * newest_s))
+        places = tuple((1, shard) for shard in range(first, first + count))
+        headline = replace(incident.headline, losses=((_LOSS, 1),), newest_losses=(newest,), named_losses=places)
+        return replace(with_loss(incident), headline=headline, title=f"{count} shards.")
 
     def use(self, pager: FakeReceiver) -> None:
         self.schedule = Schedule(SETTINGS, [pager], b"", [], self.now_s)
@@ -126,8 +142,8 @@ class ScheduleTests(ScheduleCase):
         self.assertEqual(self.during(30, self.loss(opened(name), 4)), [])
         return alert
 
-    def end(self, problem_count: int = 4, **result: bool) -> list[Message]:
-        return self.during(60, self.loss(ended("x"), problem_count), **result)
+    def end(self, count: int = 4, **result: bool) -> list[Message]:
+        return self.during(60, self.loss(ended("x"), count), **result)
 
     def test_the_alerts_of_both_pages_stay_open(self) -> None:
         first = self.message(self.loss(opened("x"), 1))
@@ -154,7 +170,7 @@ class ScheduleTests(ScheduleCase):
         alert = self.grow()
         outage = self.message(self.loss(opened("x", stopped=1), 4)).alert
         self.restart(self.loss(opened("x", stopped=1), 4))
-        addendum, closing = self.end()
+        closing, addendum = self.end()
         self.assertEqual((addendum.alert, addendum.kind, addendum.closes_alert), (alert, "failure", False))
         self.assertIn("ENDED: 4 shards.", addendum.title)
         self.assertEqual((closing.alert, closing.closes_alert), (outage, True))
@@ -179,6 +195,15 @@ class ScheduleTests(ScheduleCase):
     def test_nor_does_one_whose_further_losses_are_disproved(self) -> None:
         self.grow()
         self.assertEqual(self.end(1), [])
+
+    def test_nor_does_one_that_has_arrived_only_after_the_loss_had_grown(self) -> None:
+        self.during(10, self.loss(opened("x"), 1), is_sent=False)
+        self.assertEqual(self.kinds(60, self.loss(opened("x"), 4)), ["failure"])
+        self.assertEqual(self.end(), [])
+
+    def test_one_that_names_only_a_shard_which_has_lost_nothing_gets_it(self) -> None:
+        alert = self.grow()
+        self.assertEqual([each.alert for each in self.during(60, self.loss(ended("x"), 1, first=3))], [alert])
 
     def test_two_incidents_that_end_together_have_an_addendum_each(self) -> None:
         alerts = {name: self.grow(name) for name in "xy"}

@@ -24,7 +24,6 @@ __all__ = [
     "Headline",
     "Impact",
     "Incident",
-    "LossExtent",
     "NodeVersion",
     "Observation",
     "Outline",
@@ -174,18 +173,6 @@ class Outline(NamedTuple):
     from_ms: int
 
 
-class LossExtent(NamedTuple):
-    """The problems of one ``Fault`` that may have lost data, also those that are over.
-
-    :ivar newest_ms: when the newest one lost its data; ``None`` if their rule can't tell that.
-    """
-
-    kind: str
-    node: int | None
-    problem_count: int
-    newest_ms: int | None
-
-
 class Stop(NamedTuple):
     """Shards that have taken no writes since the same instant, or probably none."""
 
@@ -221,7 +208,9 @@ class Headline:
         has stored the incident.
     :ivar worst: the newest problem of the highest severity, also if it is over.
     :ivar losses: the kind and the node of each ``Fault`` that may have lost data, also if its problem is over.
-    :ivar loss_extents: those of them whose problems the incident still has.
+    :ivar newest_losses: the newest problem of each of them whose rule can tell when the data was lost.
+    :ivar named_losses: the node and the shard of each problem of a loss that the sentences surely include; at most
+        ``MAX_NUMBERS``.
     :ivar overdue_flushes: the keys of their problems, if no flush has lost data provided that these finish.
     :ivar stops: the shards that take no writes or are at risk, the newest stop first; at most ``MAX_NUMBERS``.
     :ivar failed_disks: the disks under these shards whose probes fail, even if they are no problems yet.
@@ -256,7 +245,8 @@ class Headline:
     failed_disks: tuple[Outline, ...] = ()
     recurring_shards: tuple[int, ...] = ()
     disputed_nodes: tuple[int, ...] = ()
-    loss_extents: tuple[LossExtent, ...] = ()
+    newest_losses: tuple[Outline, ...] = ()
+    named_losses: tuple[tuple[int | None, int | None], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -134,6 +134,8 @@ class _PagerAlerts(Alerts):
             earlier = {key: (each & losses) - new_losses for key, each in knowledge.losses_by_alert.items()}
             earlier[alert] = new_losses | earlier.get(alert, frozenset())
             knowledge.losses_by_alert = {key: each for key, each in earlier.items() if each}
+            places = knowledge.places_by_alert | {alert: notice.loss_places}
+            knowledge.places_by_alert = {key: places[key] for key in knowledge.losses_by_alert if key in places}
             self._on_change()
 
     def _add(self, knowledge: Knowledge, alert: str) -> None:
@@ -159,12 +161,17 @@ class _PagerAlerts(Alerts):
         return notice.has_ended_with_loss and notice.stake.has_loss_beyond(self._knowledge(notice).confirmed)
 
     def may_add_to_loss(self, notice: Notice) -> bool:
-        return self._lacks_addendum(notice) and not self._knowledge(notice).is_muted
+        # If the pager refuses the addendum, that must not keep the other alerts open.
+        return self._lacks_addendum(notice) and not (self._knowledge(notice).is_muted or self.to_close(notice))
 
     def _lacks_addendum(self, notice: Notice) -> bool:
-        has_grown = notice.has_ended_with_loss and notice.known.losses.have_grown and not notice.is_lost
-        knows_end = self._knowledge(notice).confirmed.level == ENDED
-        return has_grown and not knows_end and bool(self._about_loss(notice)) and not self._has_unknown_loss(notice)
+        knowledge = self._knowledge(notice)
+        is_end_due = notice.has_ended_with_loss and not notice.is_lost and knowledge.confirmed.level != ENDED
+        if not is_end_due or self._has_unknown_loss(notice):
+            return False
+        # An alert whose text is not known counts as complete.
+        told = [knowledge.places_by_alert.get(alert, notice.loss_places) for alert in self._about_loss(notice)]
+        return bool(told) and bool(notice.loss_places.difference(*told))
 
     def mentions_open_loss(self, *, has_pager: bool) -> bool:
         return self._leaves_loss_open

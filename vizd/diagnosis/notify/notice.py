@@ -29,6 +29,9 @@ _MAX_MERGED_IDS = 100
 _ENDED_MARK = ".ended-"
 """Follows the id of the incident in that of a notice that ``release_id`` has renamed."""
 
+type _Places = frozenset[tuple[int | None, int | None]]
+"""The node and the shard of each loss."""
+
 
 class Knowledge(msgspec.Struct):
     """What one receiver knows about one incident.
@@ -37,6 +40,7 @@ class Knowledge(msgspec.Struct):
     :ivar attempted: the stake in the last message that was sent to it. It may have arrived without an answer.
     :ivar alerts: the keys of the alerts that may be open for the incident, the oldest first.
     :ivar losses_by_alert: the possible losses of data, by the key of the alert that has first reported them.
+    :ivar places_by_alert: which losses the text of each of these alerts has. Release 3.2.0 has not stored that.
     :ivar is_muted: a silence holds back its messages.
     :ivar is_sending: the message with ``attempted`` is on its way.
     :ivar acknowledged_ms: the time of the newest acknowledgement that it knows.
@@ -52,6 +56,7 @@ class Knowledge(msgspec.Struct):
     losses_by_alert: dict[str, frozenset[Report]] = {}
     acknowledged_ms: int = 0
     acknowledging_ms: int = 0
+    places_by_alert: dict[str, _Places] = {}
 
     def merge(self, other: Knowledge, shared_shards: int) -> None:
         """Add what the receiver knows about an incident that has become a part of this one."""
@@ -61,6 +66,8 @@ class Knowledge(msgspec.Struct):
         self.alerts = list(dict.fromkeys([*other.alerts, *self.alerts]))
         for alert, losses in other.losses_by_alert.items():
             self.losses_by_alert[alert] = losses | self.losses_by_alert.get(alert, frozenset())
+        for alert, places in other.places_by_alert.items():
+            self.places_by_alert[alert] = places | self.places_by_alert.get(alert, frozenset())
         self.is_sending |= other.is_sending
         self.acknowledged_ms = max(self.acknowledged_ms, other.acknowledged_ms)
         self.acknowledging_ms = max(self.acknowledging_ms, other.acknowledging_ms)
@@ -93,6 +100,7 @@ class Notice(msgspec.Struct):
     :ivar acknowledgement: that of the newest version of the incident. It stops the reminders.
     :ivar generation: that of the ``State`` when it was made. A log that has gone back can have an incident again whose
         alerts are closed. This gives it other keys, because a pager may not ring for one that it knows.
+    :ivar loss_places: those that its text has.
     """
 
     id: str
@@ -124,6 +132,7 @@ class Notice(msgspec.Struct):
     is_silenced: bool = False
     acknowledgement: Acknowledgement | None = None
     generation: int = 0
+    loss_places: _Places = frozenset()
 
     @property
     def incident_id(self) -> str:
@@ -178,6 +187,7 @@ class Notice(msgspec.Struct):
         self.is_only_possible = incident.impact.is_only_possible
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
         self.acknowledgement = incident.acknowledgement
+        self.loss_places = frozenset(incident.headline.named_losses)
         self.title = incident.title
         self.lines = [*_impact_lines(incident), _time_line(incident)]
         self.advice = advice_lines(incident)

@@ -119,6 +119,20 @@ class NodeDisplacedTests(ScriptedTests):
             self.cluster.wait(2)
             self.assertNotIn("no-majority", self.cluster.reasons())
 
+    def test_after_an_accepted_move_a_restart_is_back_with_its_own_swim_event(self) -> None:
+        self.displace()
+        self.cluster.report("Alive", [3], by=[1])
+        self.cluster.wait(60)
+        self.cluster.send(marks=[mark_of(OTHER, connected=False, end="closed")])
+        self.cluster.report("Confirm", [3], by=[1, 2])
+        restarted = PublisherId(3, "other", 78)
+        self.take_over(restarted, wait_s=1)
+        self.cluster.send(self.cluster.event("Swim.Alive", 3, node=1), publisher=restarted)
+        self.cluster.close(2)
+        self.cluster.report("Confirm", [2], by=[1])
+        self.cluster.wait(2)
+        self.assertNotIn("no-majority", self.cluster.reasons())
+
     def test_a_silence_accepts_nothing(self) -> None:
         self.cluster.send(marks=[SilenceRequest(60_000, (3,)).to_mark()])
         self.displace()

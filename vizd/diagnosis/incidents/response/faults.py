@@ -106,11 +106,6 @@ class PresentFaults(NamedTuple):
     starts_ms: dict[Fault, int | None]
     critical: set[Fault]
 
-    @property
-    def away_nodes(self) -> set[int]:
-        """The nodes that are down, or may turn out to be."""
-        return away_nodes_of(self.starts_ms)
-
     @classmethod
     def of(cls, incident: Incident) -> PresentFaults:
         """Return those of an incident. A loss is among them until it is disproved."""

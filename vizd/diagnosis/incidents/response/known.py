@@ -270,7 +270,8 @@ class Known(msgspec.Struct):
         now_ms = circumstances.now_ms
         pause = circumstances.pause
         long_over = (fault for fault, at_ms in self.ends_ms if now_ms - pause.may_have_lasted_ms(at_ms) >= _BACK_MS)
-        self.loops.follow(incident.headline.looping_nodes, present.away_nodes, away_nodes_of(long_over), now_ms)
+        away = away_nodes_of(present.starts_ms)
+        self.loops.follow(incident.headline.looping_nodes, away, away_nodes_of(long_over), now_ms)
         self.faults -= {Fault(AWAY, node) for node in self.loops.pop_stuck(now_ms, pause)}
 
     def _forget_ended(self, incident: Incident, present: PresentFaults, circumstances: Circumstances) -> None:

@@ -4,7 +4,6 @@ While its problems last, an incident is described in the present tense. From the
 tense, although it stays open for some time.
 """
 
-from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -18,7 +17,6 @@ from vizd.diagnosis.incidents.incident import (
     Headline,
     Impact,
     Incident,
-    LossExtent,
     Outline,
 )
 from vizd.diagnosis.incidents.response.faults import ANY_LOSS, Fault, fault_of
@@ -117,7 +115,8 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         sentences=_further_sentences(record, parts, labels),
         worst=_worst_problem(record),
         losses=_losses(record),
-        loss_extents=_loss_extents(record),
+        newest_losses=_newest_losses(record),
+        named_losses=_named_losses(record),
     )
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
@@ -293,18 +292,20 @@ def _losses(record: Record) -> tuple[Fault, ...]:
     return tuple(dict.fromkeys(losses))
 
 
-def _loss_extents(record: Record) -> tuple[LossExtent, ...]:
-    by_fault: dict[Fault, list[Problem]] = defaultdict(list)
-    for problem in _loss_problems(record):
-        by_fault[fault_of(problem)].append(problem)
-    extents = []
-    for fault, problems in by_fault.items():
-        traits = problems[0].traits
-        # A flush that is overdue has lost nothing yet.
-        is_dated = traits.loses_data_at_start and not traits.recovery_keeps_data
-        newest_ms = max(problem.from_ms for problem in problems) if is_dated else None
-        extents.append(LossExtent(*fault, len(problems), newest_ms))
-    return tuple(extents)
+def _newest_losses(record: Record) -> tuple[Outline, ...]:
+    # A flush that is overdue has lost nothing yet.
+    certain = (problem for problem in _loss_problems(record) if not problem.traits.recovery_keeps_data)
+    dated = (problem for problem in certain if problem.traits.loses_data_at_start)
+    oldest_first = sorted(map(_outline, dated), key=lambda outline: outline.from_ms)
+    return tuple({(each.kind, each.node): each for each in oldest_first}.values())
+
+
+def _named_losses(record: Record) -> tuple[tuple[int | None, int | None], ...]:
+    named: list[Problem] = []
+    for _, problems in group_by_rule(_loss_problems(record)):
+        # While a problem of its rule lasts, a title leaves out those that have ended.
+        named += [problem for problem in problems if problem.to_ms is None] or problems
+    return tuple(dict.fromkeys((problem.node, problem.shard) for problem in named))[-MAX_NUMBERS:]
 
 
 def _overdue_flushes(record: Record) -> tuple[str, ...]:

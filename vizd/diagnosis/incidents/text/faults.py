@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator
 
+from vizd.diagnosis.findings.rules.membership import RestartLoop
 from vizd.diagnosis.findings.rules.publisher_streams import NodeMissing
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.incidents.response.faults import AWAY, GROWTH, LOW_SPACE, OUTAGE, Fault, fault_of
@@ -51,6 +52,10 @@ def describe_faults(record: Record, whole: Incident, faults: Collection[Fault], 
                 # The sentences come from the absences. The problem only gives them a rule.
                 problems = [Problem(NodeMissing.name, "", None, None, away[0].since_ms, cluster.time.position)]
             yield from _describe_part(record, problems, away, cluster)
+            # The title of a restart loop does not say that its node is down now.
+            if any(problem.rule == RestartLoop.name for problem in problems):
+                deaths = [each for each in problems if each.traits.is_absence and fault_of(each).kind == AWAY]
+                yield from _describe_part(record, deaths, away, cluster)
 
 
 def _is_about_absence(problem: Problem) -> bool:

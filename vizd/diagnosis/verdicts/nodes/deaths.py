@@ -209,7 +209,9 @@ class Deaths:
         # The process may have ended at any time since the daemon has ended its stream.
         died_ms = now_ms if before.stream == INTERRUPTED else before.away_ms or now_ms
         was_displaced = death.is_of_twin and death.is_confirmed
-        is_rival = self._has_rival(node)
+        # After the cluster has accepted a new name, the next process with that name is an ordinary restart.
+        has_taken_over = self._has_rival(node) and member.name != before.name
+        is_rival = has_taken_over or self._contests.is_intruder(node)
         self.by_node[node] = replace(
             death,
             died_ms=death.died_ms or died_ms,
