@@ -9,7 +9,7 @@ from vizd.diagnosis.incidents.response.faults import AWAY, GROWTH, LOW_SPACE, OU
 from vizd.diagnosis.incidents.text.describe import describe
 from vizd.diagnosis.incidents.text.failed_disks import failed_disks
 from vizd.diagnosis.incidents.tracking.absence import Absence
-from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem
+from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, cause_of, nodes_of
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.cluster import Cluster
 
@@ -52,14 +52,22 @@ def describe_faults(record: Record, whole: Incident, faults: Collection[Fault], 
                 # The sentences come from the absences. The problem only gives them a rule.
                 problems = [Problem(NodeMissing.name, "", None, None, away[0].since_ms, cluster.time.position)]
             yield from _describe_part(record, problems, away, cluster)
-            # The title of a restart loop does not say that its node is down now.
-            if any(problem.rule == RestartLoop.name for problem in problems):
-                deaths = [each for each in problems if each.traits.is_absence and fault_of(each).kind == AWAY]
-                yield from _describe_part(record, deaths, away, cluster)
+            yield from _describe_deaths_in_loops(record, problems, away, cluster)
 
 
 def _is_about_absence(problem: Problem) -> bool:
     return problem.traits.is_absence or problem.traits.is_displacement or problem.traits.explains_absence
+
+
+def _describe_deaths_in_loops(
+    record: Record, problems: Collection[Problem], absences: Collection[Absence], cluster: Cluster
+) -> Iterator[Incident]:
+    """Yield which nodes are down now, of those whose title says only that they are in a restart loop."""
+    if not problems or cause_of(problems) != RestartLoop.name:
+        return
+    looping = nodes_of(problem for problem in problems if problem.rule == RestartLoop.name)
+    deaths = [each for each in problems if each.node in looping and fault_of(each).kind == AWAY]
+    yield from _describe_part(record, deaths, [each for each in absences if each.node in looping], cluster)
 
 
 def _describe_part(
