@@ -20,6 +20,7 @@ __all__ = [
     "MINOR",
     "OUTAGE",
     "SEVERITY",
+    "STORAGE_KINDS",
     "Fault",
     "PresentFaults",
     "away_nodes_of",
@@ -33,6 +34,8 @@ FULL_DISK = "full disk"
 """Also one that refuses writes for another reason."""
 ENGINE = "engine"
 """The writes of an engine stall or hang."""
+STORAGE_KINDS = (HANGING_DISK, FULL_DISK, ENGINE)
+"""With one of these, a node runs and fails to store writes."""
 LOW_SPACE = "low space"
 MINOR = "minor"
 """It does not page by itself, but can stop shards, as a partition does."""

@@ -23,6 +23,7 @@ from vizd.diagnosis.incidents.response.faults import (
     MINOR,
     OUTAGE,
     SEVERITY,
+    STORAGE_KINDS,
     Fault,
     PresentFaults,
     away_nodes_of,
@@ -54,7 +55,7 @@ _GOSSIP_MS = 5_000
 """A minor fault that ends so soon after its page may have been a false suspicion, so its end is no repair."""
 _SAME_FAILURE_MS = 5_000
 """If the rules find one failure as two kinds in turn, the second begins within this time of the end of the first."""
-_HARMFUL_KINDS = (AWAY, HANGING_DISK, FULL_DISK, ENGINE)
+_HARMFUL_KINDS = (AWAY, *STORAGE_KINDS)
 """The rules can find several of these for one failure of a node, one after the other."""
 _DISK_KINDS = (HANGING_DISK, FULL_DISK)
 _FLUSH_RULES = tuple(name for name, rule in RULES_BY_NAME.items() if rule.traits.recovery_keeps_data)
@@ -271,8 +272,8 @@ class Known(msgspec.Struct):
         pause = circumstances.pause
         long_over = (fault for fault, at_ms in self.ends_ms if now_ms - pause.may_have_lasted_ms(at_ms) >= _BACK_MS)
         away = away_nodes_of(present.starts_ms)
-        self.loops.follow(incident.headline.looping_nodes, away, away_nodes_of(long_over), now_ms)
-        self.faults -= {Fault(AWAY, node) for node in self.loops.pop_stuck(now_ms, pause)}
+        stuck = self.loops.follow(incident.headline.looping_nodes, away, away_nodes_of(long_over), now_ms, pause)
+        self.faults -= {Fault(AWAY, node) for node in stuck}
 
     def _forget_ended(self, incident: Incident, present: PresentFaults, circumstances: Circumstances) -> None:
         """Remove the faults of nodes that have been over for long enough, and note the end of the others."""
@@ -399,4 +400,4 @@ def _alike_kinds(fault: Fault, present: PresentFaults) -> Sequence[str]:
     failed_ms = present.starts_ms[fault] or 0
     stalled_ms = present.starts_ms.get(Fault(ENGINE, fault.node)) or failed_ms
     has_stalled_before = failed_ms - stalled_ms > _OUTLASTS_MS
-    return _DISK_KINDS if has_stalled_before else (*_DISK_KINDS, ENGINE)
+    return _DISK_KINDS if has_stalled_before else STORAGE_KINDS

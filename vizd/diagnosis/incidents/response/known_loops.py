@@ -26,19 +26,17 @@ class KnownLoops(msgspec.Struct):
     named: frozenset[int] = frozenset()
     away_ms: dict[int, int] = {}
 
-    def follow(self, looping: Collection[int], away: Collection[int], repaired: Collection[int], now_ms: int) -> None:
-        """Process which nodes are in a restart loop, and which are away.
+    def follow(
+        self, looping: Collection[int], away: Collection[int], repaired: Collection[int], now_ms: int, pause: Pause
+    ) -> set[int]:
+        """Process which nodes are in a restart loop, and which are away. Return those whose excuse has just run out.
 
         :param repaired: up to now, these had worked for so long that without a loop, their next absence would page.
         """
         self.named = self.named.intersection(looping)
         excused = set(repaired).intersection(looping)
-        away_ms = dict.fromkeys(sorted(excused), now_ms) | self.away_ms
-        self.away_ms = {node: at_ms for node, at_ms in away_ms.items() if node in away and node not in self.named}
-
-    def pop_stuck(self, now_ms: int, pause: Pause) -> set[int]:
-        """Return the nodes whose excuse has just run out."""
-        away_ms = self.away_ms
+        since_ms = dict.fromkeys(sorted(excused), now_ms) | self.away_ms
+        away_ms = {node: at_ms for node, at_ms in since_ms.items() if node in away and node not in self.named}
         stuck = {node for node, at_ms in away_ms.items() if now_ms - pause.observed_from_ms(at_ms) >= _STAYS_DOWN_MS}
         self.away_ms = {node: at_ms for node, at_ms in away_ms.items() if node not in stuck}
         return stuck

@@ -10,14 +10,12 @@ import msgspec
 from msgspec.structs import replace
 
 from vizd.diagnosis.incidents.incident import Incident
-from vizd.diagnosis.incidents.response.faults import ENGINE, FULL_DISK, HANGING_DISK, Fault, PresentFaults
+from vizd.diagnosis.incidents.response.faults import STORAGE_KINDS, Fault, PresentFaults
 
 __all__ = ["KnownLosses"]
 
 _SERIES_MS = 600_000
 """A node whose loss has paged twice keeps losing writes. It pages again only after this time without a further loss."""
-_CAUSES = (FULL_DISK, HANGING_DISK, ENGINE)
-"""Each of these has a page of its own. A warning is no cause: the lost writes themselves open one."""
 
 
 class _KnownLoss(msgspec.Struct, frozen=True):
@@ -52,7 +50,8 @@ class KnownLosses(msgspec.Struct):
     def follow(self, incident: Incident, present: PresentFaults, known: Collection[Fault], now_ms: int) -> set[Fault]:
         """Return the known losses whose newest problem needs a page."""
         by_fault = {loss.fault: loss for loss in self.losses if loss.fault in known}
-        failed_nodes = {fault.node for fault in present.starts_ms if fault.kind in _CAUSES}
+        # Each of these has a page of its own. A warning is no cause: the lost writes themselves open one.
+        failed_nodes = {fault.node for fault in present.starts_ms if fault.kind in STORAGE_KINDS}
         further = set()
         for fault, from_ms in _newest_starts_ms(incident).items():
             if fault not in known:
@@ -75,7 +74,7 @@ class KnownLosses(msgspec.Struct):
         self.losses = tuple(by_fault.values())
 
     def include(self, other: KnownLosses) -> None:
-        """Add the losses of an incident that has become a part of this one. Of one in both, the later page counts."""
+        """Add the losses of an incident that has become a part of this one. Of one in both, the longer cover stays."""
         in_order = sorted([*self.losses, *other.losses], key=lambda loss: loss.covered_ms)
         self.losses = tuple({loss.fault: loss for loss in in_order}.values())
 

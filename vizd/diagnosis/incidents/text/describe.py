@@ -110,13 +110,14 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         "actions": record.response.dropped_actions,
     }
     node_labels = labels.in_order(nodes[:MAX_NUMBERS]) if len(nodes) > MAX_LISTED else []
+    loss_problems = _loss_problems(record)
     headline = replace(
         parts.headline,
-        sentences=_further_sentences(record, parts, labels),
+        sentences=_further_sentences(loss_problems, parts, labels),
         worst=_worst_problem(record),
-        losses=_losses(record),
-        newest_losses=_newest_losses(record),
-        named_losses=_named_losses(record),
+        losses=_losses(record, loss_problems),
+        newest_losses=_newest_losses(loss_problems),
+        named_losses=_named_losses(loss_problems),
     )
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
@@ -152,11 +153,11 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     )
 
 
-def _further_sentences(record: Record, parts: _Parts, labels: Labels) -> tuple[str, ...]:
+def _further_sentences(loss_problems: Sequence[Problem], parts: _Parts, labels: Labels) -> tuple[str, ...]:
     """Return the sentences after the title."""
     clauses = [clause for clause in parts.text.rest if clause]
     # The title names only one cause, and nobody can check the data of a loss that has no name.
-    for rule, problems in group_by_rule(_loss_problems(record)):
+    for rule, problems in group_by_rule(loss_problems):
         if rule.name != parts.cause:
             clauses.append(problem_clause(rule.wording.ended, problems, labels))
     if parts.impact.may_have_lost_data:
@@ -284,25 +285,25 @@ def _loss_problems(record: Record) -> list[Problem]:
     return [problem for problem in record.problems if problem.may_have_lost_data]
 
 
-def _losses(record: Record) -> tuple[Fault, ...]:
-    losses = [fault_of(problem) for problem in _loss_problems(record)]
+def _losses(record: Record, loss_problems: Sequence[Problem]) -> tuple[Fault, ...]:
+    losses = [fault_of(problem) for problem in loss_problems]
     for rule, is_unrecovered in record.dropped_losses.items():
         if rule in record.rules and (is_unrecovered or not RULES_BY_NAME[rule].traits.recovery_keeps_data):
             losses.append(ANY_LOSS)
     return tuple(dict.fromkeys(losses))
 
 
-def _newest_losses(record: Record) -> tuple[Outline, ...]:
+def _newest_losses(loss_problems: Sequence[Problem]) -> tuple[Outline, ...]:
     # A flush that is overdue has lost nothing yet.
-    certain = (problem for problem in _loss_problems(record) if not problem.traits.recovery_keeps_data)
+    certain = (problem for problem in loss_problems if not problem.traits.recovery_keeps_data)
     dated = (problem for problem in certain if problem.traits.loses_data_at_start)
     oldest_first = sorted(map(_outline, dated), key=lambda outline: outline.from_ms)
     return tuple({(each.kind, each.node): each for each in oldest_first}.values())
 
 
-def _named_losses(record: Record) -> tuple[tuple[int | None, int | None], ...]:
+def _named_losses(loss_problems: Sequence[Problem]) -> tuple[tuple[int | None, int | None], ...]:
     named: list[Problem] = []
-    for _, problems in group_by_rule(_loss_problems(record)):
+    for _, problems in group_by_rule(loss_problems):
         # While a problem of its rule lasts, a title leaves out those that have ended.
         named += [problem for problem in problems if problem.to_ms is None] or problems
     return tuple(dict.fromkeys((problem.node, problem.shard) for problem in named))[-MAX_NUMBERS:]
@@ -310,8 +311,9 @@ def _named_losses(record: Record) -> tuple[tuple[int | None, int | None], ...]:
 
 def _overdue_flushes(record: Record) -> tuple[str, ...]:
     """Return the keys of the flushes that may still finish; none if another one can't any more."""
-    flushes = [problem for problem in _loss_problems(record) if problem.traits.recovery_keeps_data]
-    if any(problem.to_ms is not None for problem in flushes) or ANY_LOSS in _losses(record):
+    loss_problems = _loss_problems(record)
+    flushes = [problem for problem in loss_problems if problem.traits.recovery_keeps_data]
+    if any(problem.to_ms is not None for problem in flushes) or ANY_LOSS in _losses(record, loss_problems):
         return ()
     return tuple(problem.key for problem in flushes)
 
