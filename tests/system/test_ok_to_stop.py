@@ -84,7 +84,7 @@ class RecipeTests(NodesCase):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(file.read_text()), signal.SIGKILL)
 
-    def test_the_rolling_restart_of_the_manual_pages_nobody_and_loses_no_majority(self) -> None:
+    def test_the_rolling_restart_of_the_manual_pages_nobody_loses_no_majority_and_ends_its_silences(self) -> None:
         webhook = Webhook()
         self.addCleanup(webhook.close)
         (self.place / "receivers").write_text(webhook.url)
@@ -111,6 +111,9 @@ class RecipeTests(NodesCase):
         self.assertNotIn("somebody may be about to stop", done.stdout)
         for name in self.http_ports:
             self.assertEqual(sorted(shard for shard, _ in self.reads(name)), IN_USE)
+        silences = daemon.get("/api/silences")[1]["silences"]
+        self.assertEqual([each for each in silences if each["until_ms"] - each["from_ms"] > 1_000], [])
+        daemon.wait_until(lambda: not daemon.get("/api/silences")[1]["silences"])
         self.assertEqual([each for each in webhook.posts if each["type"] == "failure"], [])
         self.assertEqual(daemon.get("/api/availability")[1]["total"]["no_writes_ms"], 0)
 
