@@ -4,6 +4,7 @@ import asyncio
 import csv
 import io
 import json
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,7 @@ from tests.support.paths import ROOT
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.vizctl import FileCase, VizctlCase, environment, run_in_terminal
-from tests.support.web.served_log import serve_file
+from tests.support.web.served_log import serve_file, without_folds
 from vizd.cli.event_text import fields_of, kind_of
 from vizd.cli.spreadsheet import EVENT_COLUMNS
 from vizd.cli.workbench.database import open_database
@@ -26,12 +27,14 @@ from vizd.cli.workbench.run import Run
 from vizd.cli.workbench.tables import COLUMNS
 from vizd.client.timestamps import time_text
 from vizd.daemon.loaded_file import load_stream
-from vizd.incident_file.chunks import find_chunks
+from vizd.incident_file.chunks import PackedChunk, find_chunks
 
 Row = dict[str, Any]
 
 
-def tables_of(content: bytes, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, list[Row]]:
+def tables_of(
+    content: bytes, from_ms: int | None = None, to_ms: int | None = None, filled: Sequence[str] = tuple(COLUMNS)
+) -> dict[str, list[Row]]:
     """Return the rows of each table, without ``run`` and NULL. A time is in milliseconds after ``START_MS``."""
 
     def plain(value: Any) -> Any:
@@ -40,7 +43,7 @@ def tables_of(content: bytes, from_ms: int | None = None, to_ms: int | None = No
     async def read() -> dict[str, list[Row]]:
         tables = {}
         with open_database() as database:
-            await database.add(Run("name", load_stream(io.BytesIO(content)), from_ms, to_ms))
+            await database.add(Run("name", load_stream(io.BytesIO(content)), from_ms, to_ms), filled)
             for table in COLUMNS:
                 columns = await database.execute(f"SELECT * EXCLUDE run FROM {table}")
                 rows = [zip(columns, row, strict=True) async for batch in database.batches() for row in batch]
@@ -48,6 +51,18 @@ def tables_of(content: bytes, from_ms: int | None = None, to_ms: int | None = No
         return tables
 
     return asyncio.run(read())
+
+
+def with_damage(content: bytes, chunk: PackedChunk) -> bytes:
+    return content.replace(chunk.body, bytes(len(chunk.body)))
+
+
+def corrupt_gaps(content: bytes) -> list[Row]:
+    return [gap for gap in tables_of(content, filled=["gaps"])["gaps"] if gap["reason"] == "corrupt"]
+
+
+def copy_of(content: bytes, to_ms: int | None = None) -> bytes:
+    return serve_file(content).get("/api/export" + (f"?to={to_ms}" if to_ms else "")).body
 
 
 class TableTests(SynchronousTestCase):
@@ -116,11 +131,53 @@ class TableTests(SynchronousTestCase):
         content = (ROOT / "tests/released/3.1.0/outages/incident.viz").read_bytes()
         whole_count = len(tables_of(content)["events"])
         chunk = [chunk for chunk in find_chunks(io.BytesIO(content)) if chunk.head.kind == "windows"][1]
-        tables = tables_of(content.replace(chunk.body, bytes(len(chunk.body))))
+        tables = tables_of(with_damage(content, chunk))
         self.assertEqual(len(tables["events"]), whole_count - chunk.head.events)
         self.assertEqual([gap["events"] for gap in tables["gaps"] if gap["reason"] == "corrupt"], [chunk.head.events])
         cut_off = tables_of(content[: chunk.offset])
         self.assertEqual([gap.get("to_time") for gap in cut_off["gaps"] if gap["reason"] == "corrupt"], [None])
+
+    def test_damage_in_the_last_windows_is_a_gap_and_damage_after_them_is_none(self) -> None:
+        content = (ROOT / "tests/released/3.1.0/outages/incident.viz").read_bytes()
+        for each in (content, without_folds(content)):
+            last = [chunk for chunk in find_chunks(io.BytesIO(each)) if chunk.head.kind == "windows"][-1]
+            [gap] = corrupt_gaps(with_damage(each, last))
+            self.assertLessEqual(START_MS + gap["from_time"], last.head.from_ms)
+            self.assertNotIn("to_time", gap)
+        *_, timeline, _ = find_chunks(io.BytesIO(content))
+        self.assertEqual(corrupt_gaps(with_damage(content, timeline)), [])
+
+    def test_a_copy_of_a_cut_off_file_is_damaged_and_has_its_gap(self) -> None:
+        content = (ROOT / "tests/released/3.1.0/outages/incident.viz").read_bytes()
+        chunk = [chunk for chunk in find_chunks(io.BytesIO(content)) if chunk.head.kind == "windows"][1]
+        cut_off = content[: chunk.offset]
+        copy = copy_of(copy_of(cut_off))
+        self.assertEqual(load_stream(io.BytesIO(copy)).info.damage, ["it is a copy of a damaged or cut-off file"])
+        [gap] = corrupt_gaps(cut_off)
+        self.assertEqual(corrupt_gaps(copy), [gap])
+        self.assertEqual(corrupt_gaps(copy_of(cut_off, to_ms=START_MS + gap["from_time"] - 2_000)), [])
+        self.assertEqual(load_stream(io.BytesIO(copy_of(content))).info.damage, [])
+
+    def test_a_query_needs_only_the_tables_that_it_can_read(self) -> None:
+        with open_database() as database:
+            for query, tables in {
+                "SELECT 'events' -- spans": [],
+                "SELECT sum(events) FROM gaps": ["gaps"],
+                "WITH events AS (FROM nodes) FROM events; FROM Incidents": ["incidents", "nodes"],
+                "COPY (FROM query_table('eve' || 'nts')) TO 'never.csv'": ["events"],
+                "CREATE TABLE t AS FROM spans; FROM t": list(COLUMNS),
+                "EXPORT DATABASE 'never'": list(COLUMNS),
+            }.items():
+                self.assertEqual(database.tables_of(query), tables, query)
+        self.assertEqual(list(Path().glob("never*")), [])
+
+    def test_a_table_has_the_same_rows_without_the_others(self) -> None:
+        content = (ROOT / "tests/released/3.1.0/outages/incident.viz").read_bytes()
+        chunk = [chunk for chunk in find_chunks(io.BytesIO(content)) if chunk.head.kind == "windows"][1]
+        damaged = with_damage(content, chunk)
+        whole = tables_of(damaged)
+        for table in ("spans", "incidents", "nodes", "gaps"):
+            self.assertEqual(tables_of(damaged, filled=[table]), {name: [] for name in COLUMNS} | {table: whole[table]})
 
     def test_the_files_of_all_releases_have_the_rows_of_their_api(self) -> None:
         paths = sorted((ROOT / "tests/released").glob("*/incident.viz"))
@@ -130,6 +187,7 @@ class TableTests(SynchronousTestCase):
             tables = tables_of(path.read_bytes())
             events = [event for batch in served.json("/api/history")["batches"] for event in batch["events"]]
             self.assertEqual([row.get("kind", "") for row in tables["events"]], list(map(kind_of, events)), path)
+            self.assertNotIn("corrupt", [gap["reason"] for gap in tables["gaps"]], path)
             self.assertEqual(len(tables["spans"]), len(served.json("/api/storage")["spans"]), path)
             incidents = served.json("/api/incidents")["incidents"]
             self.assertEqual({row["id"] for row in tables["incidents"]}, {each["id"] for each in incidents}, path)

@@ -71,6 +71,14 @@ class FileContent:
         """Whether the last chunk of a complete file has been read."""
         return any(chunk is not None and chunk.head.kind == "end" for chunk in self.chunks)
 
+    @property
+    def lacks_chunks_after_events(self) -> bool:
+        """Whether a chunk is missing after the last one with events. It may have had further events."""
+        for chunk in reversed(self.chunks):
+            if chunk is None or chunk.head.kind == "windows":
+                return chunk is None
+        return False
+
     def use_memory(self, size_bytes: int) -> None:
         """Count memory that is kept for this file.
 
@@ -119,6 +127,8 @@ class FileContent:
                 if headers and headers[0].log is not None:
                     self.header = headers[0].log
                     self.log = FileLog(self.header.epoch, self.header.before)
+                    if self.header.is_source_damaged:
+                        self.reader.report("it is a copy of a damaged or cut-off file")
             case "keyframe":
                 for piece in self.items(chunk, Piece):
                     self.use_memory(_piece_bytes(piece) + _CHUNK_BYTES)

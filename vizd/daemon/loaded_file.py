@@ -49,7 +49,7 @@ class LoadedFile:
     :ivar stored_folds: the folds as the file contains them, for another export; ``None`` if it has no usable ones.
     :ivar log_chunks: the ``windows`` chunks that ``log`` reads; empty if it was rebuilt from the events.
     :ivar is_start_lost: its daemon had deleted the start of the range that was to be exported; ``None``: not known.
-    :ivar is_cut_off: its end is missing.
+    :ivar is_cut_off: its end is missing, or its last windows are.
     """
 
     log: FileLog
@@ -144,9 +144,9 @@ def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
     folds.incidents.flush()
     _trim_to_log(folds, log)
     info = _file_info(log, folds, content, exact=False)
-    return LoadedFile(
-        log, folds, info, stored_folds=None, log_chunks=(), is_start_lost=False, is_cut_off=not content.has_end
-    )
+    is_source_cut_off = content.header is not None and content.header.is_source_cut_off
+    is_cut_off = not content.has_end or content.lacks_chunks_after_events or is_source_cut_off
+    return LoadedFile(log, folds, info, stored_folds=None, log_chunks=(), is_start_lost=False, is_cut_off=is_cut_off)
 
 
 def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
@@ -186,9 +186,16 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     if position.seq == log.head.seq:
         folds.incidents.flush()
     info = _file_info(log, folds, content, exact=header.exact)
-    return LoadedFile(
-        log, folds, info, stored_folds, content.log_chunks, header.is_start_lost, is_cut_off=not content.has_end
-    )
+    is_cut_off = not content.has_end or _lacks_last_windows(content, position) or header.is_source_cut_off
+    return LoadedFile(log, folds, info, stored_folds, content.log_chunks, header.is_start_lost, is_cut_off)
+
+
+def _lacks_last_windows(content: FileContent, folds_position: Position) -> bool:
+    """Return whether the export had windows after the last one that can be read."""
+    head = content.log.head
+    # The folds and the timeline are both those of the last exported window. But the timeline can be damaged, and in a
+    # file of up to 3.0.0 the folds can be later.
+    return folds_position.end_ms != head.end_ms and not content.keyframes[head][TIMELINE_PART]
 
 
 def _find_stored_folds(content: FileContent) -> StoredFolds:

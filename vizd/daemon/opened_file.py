@@ -101,7 +101,9 @@ class OpenedFile(MultiService):
         stop_answers = cache(lambda: StopAnswers(folds.cluster, folds.insight.open_findings(), present, sample=None))
         parts = create_parts(stream, folds, present, status, metrics, lambda listener: listener(stop_answers()))
         file_times = loaded.log.running_times(MAX_STEP_MS)
-        self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds, file_times=file_times)
+        self.parts = dataclasses.replace(
+            parts, stored_folds=loaded.stored_folds, file_times=file_times, is_file_cut_off=loaded.is_cut_off
+        )
         self.root = create_root(self.parts)
         stream.clients.setServiceParent(self)
         wake = stream.clients.waker.schedule_wake

@@ -131,6 +131,13 @@ class FileLog(BaseLog):
             seq = header.after.seq
         return [*times, (start_ms, self.latest_ms)]
 
+    def times_with_events(self) -> Iterator[tuple[int, int]]:
+        """Yield the start and the end of each window that has events, without unpacking any."""
+        for header in self._headers:
+            for index in range(len(header)):
+                if any(header.counts(index)):
+                    yield header.bounds(index)
+
     def add_keyframe(self, keyframe: Keyframe) -> None:
         """Add the state at a position."""
         insort(self._keyframes, keyframe, key=_seq_of)

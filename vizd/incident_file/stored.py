@@ -43,6 +43,8 @@ class LogHeader(msgspec.Struct, frozen=True):
     :ivar exact: the stored folds are those of a daemon. Otherwise they were inferred from a file that had only events.
     :ivar is_start_lost: the daemon had deleted windows at the start of the requested range. ``None`` in the files of
         releases up to 3.1.0.
+    :ivar is_source_damaged: the file is an export of a damaged or cut-off file.
+    :ivar is_source_cut_off: the last windows of that file were missing, and the exported range includes them.
     """
 
     epoch: Annotated[bytes, msgspec.Meta(min_length=8, max_length=8)]
@@ -50,6 +52,8 @@ class LogHeader(msgspec.Struct, frozen=True):
     settings: Settings
     exact: bool
     is_start_lost: bool | None = None
+    is_source_damaged: bool = False
+    is_source_cut_off: bool = False
 
 
 class Piece(msgspec.Struct, array_like=True):

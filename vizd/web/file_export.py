@@ -263,6 +263,7 @@ class _Export:
         state = self._first_state
         # Verdicts that were only inferred from the events of a file stay inexact in an export of that file.
         is_exact = parts.file is None or parts.file.exact
+        reaches_end = to_ms is None or to_ms >= parts.wall_ms()
         self._writer.start(
             url=url,
             from_ms=self._first_ms,
@@ -277,6 +278,8 @@ class _Export:
                 settings=parts.settings,
                 exact=is_exact,
                 is_start_lost=self._is_start_lost,
+                is_source_damaged=parts.file is not None and bool(parts.file.damage),
+                is_source_cut_off=parts.is_file_cut_off and reaches_end,
             ),
             incident=incident_id,
         )

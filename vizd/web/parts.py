@@ -71,6 +71,7 @@ class DaemonParts(StreamParts):
     :ivar past_folds: ``Folds.past``.
     :ivar stored_folds: the folds as that file stores them.
     :ivar file_times: when the daemon of that file has stored windows. A file has no record of availability.
+    :ivar is_file_cut_off: the last windows of that file are missing.
     :ivar archive: ``None``: the daemon has none.
     :ivar actions: what operators can do; ``None`` for a file.
     """
@@ -97,6 +98,7 @@ class DaemonParts(StreamParts):
     past_folds: Callable[[Position, tuple[int, int]], Folds]
     stored_folds: StoredFolds | None = None
     file_times: Sequence[tuple[int, int]] = ()
+    is_file_cut_off: bool = False
     archive: Archive | None = None
     actions: Actions | None = None
     cluster_name: str | None = None

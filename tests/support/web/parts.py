@@ -28,7 +28,12 @@ def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
     log.append(draft(0))
     folds = Folds(Settings(3_600_000))
     parts = {"log": log, "wall_ms": lambda: 2**64, "present": Present(folds.silences, folds.cluster)} | parts
-    parts = {"coverage": folds.coverage, "availability": folds.availability, "file_times": ()} | parts
+    parts = {
+        "coverage": folds.coverage,
+        "availability": folds.availability,
+        "file_times": (),
+        "is_file_cut_off": False,
+    } | parts
     parts.setdefault("silences", folds.silences)
     parts.setdefault("deliveries", folds.deliveries)
     parts.setdefault("file_slots", ReadSlots())

@@ -63,8 +63,9 @@ async def _print_query(
     with open_database() as database:
         # Before the conversion, which can take a minute.
         database.check(query)
+        tables = database.tables_of(query)
         async for run in read_runs(options, start, end, output):
-            await database.add(run)
+            await database.add(run, tables)
             warn_about_gaps(output, run)
         # The progress of a query is not known, so the bar only pulses.
         with progress_bar():

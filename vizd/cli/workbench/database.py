@@ -4,7 +4,7 @@ import asyncio
 import gc
 import os
 import tempfile
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -14,8 +14,9 @@ import msgspec
 import zstandard
 
 from vizd.cli.progress import progress_bar
-from vizd.cli.workbench.run import Run, explaining_write_errors
+from vizd.cli.workbench.run import Run
 from vizd.cli.workbench.tables import COLUMNS, TIME, field_types, other_rows
+from vizd.cli.workbench.temporary import explaining_write_errors
 from vizd.client.timestamps import MAX_MS
 from vizd.events.catalogue import KINDS, Kind
 from vizd.stream.filter import Filter
@@ -27,6 +28,8 @@ _PARQUET_OPTIONS = "FORMAT parquet, DICTIONARY_SIZE_LIMIT 1024, WRITE_BLOOM_FILT
 _BATCH_ROWS = 10_000
 _PANDAS_TYPES = {"BIGINT": "Int64", "UBIGINT": "UInt64", "BOOLEAN": "boolean"}
 """Without these in the metadata of a file, pandas reads integers with NULL as floats, which rounds large ones."""
+_PLANNED_STATEMENTS = (duckdb.StatementType.SELECT, duckdb.StatementType.CREATE, duckdb.StatementType.COPY)
+"""These read only the tables in their plan. Others, such as EXPORT DATABASE, can read any."""
 
 _encode_lines = msgspec.json.Encoder().encode_lines
 
@@ -58,10 +61,11 @@ class Database:
         self._folder = folder
         self._event_files: list[str] = []
         connection.execute("SET TimeZone = 'UTC'; SET enable_progress_bar = false")
+        # Otherwise a name that is no table would be looked up among the variables of this module.
+        connection.execute("SET python_enable_replacements = false")
         for table, columns in COLUMNS.items():
             nulls = ", ".join(f'NULL::{sql_type} AS "{name}"' for name, sql_type in columns.items())
-            kind = "VIEW" if table == "events" else "TABLE"
-            connection.execute(f"CREATE {kind} {table} AS SELECT {nulls} LIMIT 0")
+            connection.execute(f"CREATE {_kind_of(table)} {table} AS SELECT {nulls} LIMIT 0")
 
     def check(self, query: str) -> None:
         """Raise the errors of a query that need no data, without running it."""
@@ -71,6 +75,26 @@ class Database:
         # A later statement can depend on an earlier one.
         if statements[0].type == duckdb.StatementType.SELECT:
             self._connection.sql(statements[0])
+
+    def tables_of(self, query: str) -> list[str]:
+        """Return the tables that a query may read, without running it."""
+        statements = self._connection.extract_statements(query)
+        if any(statement.type not in _PLANNED_STATEMENTS for statement in statements):
+            return list(COLUMNS)
+        return [table for table in COLUMNS if not self._can_plan_without(table, statements)]
+
+    def _can_plan_without(self, table: str, statements: Sequence[duckdb.Statement]) -> bool:
+        # A search for the name would miss ``query_table``, and take the column ``events`` of ``gaps`` for the table.
+        self._connection.execute(f"BEGIN; DROP {_kind_of(table)} {table}")
+        try:
+            for statement in statements:
+                self._connection.execute(f"EXPLAIN {statement.query}")
+        except duckdb.Error:
+            # The statement may also depend on an earlier one. Then it is not known what it reads.
+            return False
+        finally:
+            self._connection.rollback()
+        return True
 
     async def execute(self, query: str, parameters: object = None) -> list[str]:
         """Run a query, and return the names of its columns. ``batches`` then has the rows."""
@@ -92,13 +116,16 @@ class Database:
             await asyncio.gather(running, return_exceptions=True)
             raise
 
-    async def add(self, run: Run) -> None:
-        """Add the rows of a run to all tables."""
-        events_path, _ = await self.write_events(run, Filter.of())
-        self._event_files.append(str(events_path))
-        self._connection.read_parquet(self._event_files, hive_partitioning=False).create_view("events")
+    async def add(self, run: Run, tables: Collection[str] = tuple(COLUMNS)) -> None:
+        """Add the rows of a run to these tables."""
+        if "events" in tables:
+            events_path, _ = await self.write_events(run, Filter.of())
+            self._event_files.append(str(events_path))
+            self._connection.read_parquet(self._event_files, hive_partitioning=False).create_view("events")
+        else:
+            await run.find_missing_windows()
         path = self._folder / "rows.json"
-        for table, rows in (await other_rows(run)).items():
+        for table, rows in (await other_rows(run, tables)).items():
             with explaining_write_errors():
                 path.write_bytes(_encode_lines(rows))
             columns = COLUMNS[table]
@@ -137,6 +164,10 @@ class Database:
         await self.execute("RESET threads")
         lines_path.unlink()
         return path, count
+
+
+def _kind_of(table: str) -> str:
+    return "VIEW" if table == "events" else "TABLE"
 
 
 async def _write_lines(run: Run, wanted: Filter, path: Path) -> int:

@@ -3,8 +3,7 @@
 import asyncio
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Collection, Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Collection
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from itertools import chain
@@ -16,6 +15,7 @@ from vizd.cli.lookup import daemon_now_ms, resolve_span, span_at
 from vizd.cli.options import CommonOptions
 from vizd.cli.progress import progress_bar
 from vizd.cli.times import Time
+from vizd.cli.workbench.temporary import explaining_write_errors
 from vizd.client.api import Api
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import MAX_MS
@@ -30,7 +30,7 @@ from vizd.stream.filter import Filter
 from vizd.stream.history import end_of_range
 from vizd.stream.position import position_to_text
 
-__all__ = ["LIVE", "Gap", "NoEvents", "Run", "explaining_write_errors", "incident_run", "live_run"]
+__all__ = ["LIVE", "Gap", "NoEvents", "Run", "incident_run", "live_run"]
 
 LIVE = "live"
 """The name of a daemon's run."""
@@ -63,7 +63,6 @@ class _Batch(msgspec.Struct):
     """An item of a ``windows`` chunk. A gap has none of these fields."""
 
     window_start: int = 0
-    window_end: int = 0
     events: list[_Event] = []
 
 
@@ -81,15 +80,12 @@ class Run:
     """The windows of a file that start at or after ``from_ms`` and before ``to_ms``; ``None``: as far as it reaches.
 
     :ivar name: the file's path as typed, or ``LIVE``.
-    :ivar active_ms: after ``windows``, the time from the first window with events to the end of the last one.
     """
 
     name: str
     loaded: LoadedFile
     from_ms: int | None = None
     to_ms: int | None = None
-    active_ms: int = 0
-    _first_event_ms: int = 0
     _found_gaps: list[Gap] = field(default_factory=list)
 
     @classmethod
@@ -115,8 +111,24 @@ class Run:
         """The end of the part of the range that the file has."""
         return self.loaded.info.to_ms if self._past_ms is None else self._past_ms
 
+    @property
+    def active_ms(self) -> int:
+        """The time from the first window with events to the end of the last one; 0 without any."""
+        times = [time for time in self.loaded.log.times_with_events() if self._has_window(time[0])]
+        return times[-1][1] - times[0][0] if times else 0
+
+    def _has_window(self, start_ms: int) -> bool:
+        return self.first_ms <= start_ms and (self.to_ms is None or start_ms < self.to_ms)
+
+    async def find_missing_windows(self) -> None:
+        """Note the missing windows for ``gaps``, without unpacking the others."""
+        async for _ in self.windows(only_gaps=True):
+            pass
+
     async def windows(self, *, only_gaps: bool = False) -> AsyncIterator[Window]:
-        """Yield the readable windows, and show the progress. Call this or ``event_lines``, and only once.
+        """Yield the readable windows, and show the progress.
+
+        Call only one of this, ``event_lines`` and ``find_missing_windows``, and only once.
 
         :param only_gaps: unpack and yield none, and only note those that are missing.
         """
@@ -130,8 +142,6 @@ class Run:
                 if page.gap:
                     self._found_gaps.append(Gap("corrupt", page.gap.from_ms, page.gap.to_ms, events=page.gap.events))
                 for window in page.windows:
-                    if window.fragments:
-                        self._note_events(window.start_ms, window.end_ms)
                     yield window
                 update_bar(position.end_ms or 0, self.first_ms, self.last_ms)
                 await asyncio.sleep(0)  # Lets Ctrl-C cancel the task.
@@ -144,12 +154,10 @@ class Run:
                 yield b"\n".join([*events, b""]), len(events)
             return
         # A window also has the facets and the marks of its events. Without these, reading takes half the time.
-        async for _ in self.windows(only_gaps=True):
-            pass
+        await self.find_missing_windows()
         with progress_bar() as update_bar:
             for chunk in self.loaded.log_chunks:
                 for batch in self._batches_in(chunk):
-                    self._note_events(batch.window_start, batch.window_end)
                     yield _encode_lines(batch.events), len(batch.events)
                 update_bar(chunk.head.to_ms or 0, self.first_ms, self.last_ms)
                 await asyncio.sleep(0)
@@ -167,11 +175,7 @@ class Run:
         except ValueError:
             self._found_gaps.append(Gap("corrupt", head.from_ms, head.to_ms, events=head.events))
             return []
-        return [batch for batch in batches if batch.events and self.first_ms <= batch.window_start < end_ms]
-
-    def _note_events(self, start_ms: int, end_ms: int) -> None:
-        self._first_event_ms = self._first_event_ms or start_ms
-        self.active_ms = end_ms - self._first_event_ms
+        return [batch for batch in batches if batch.events and self._has_window(batch.window_start)]
 
     def names(self) -> dict[int, str]:
         """Return the name of each node that has published by the end of the range, by its number."""
@@ -200,9 +204,8 @@ class Run:
         for steps in (storage.pending_steps, lanes.collect(storage, nodes=(), at_ms=self._past_ms)):
             for _ in steps:
                 await asyncio.sleep(0)
-        complete_from_ms = self.last_ms if lanes.omitted else storage.history.packed.complete_from_ms
-        if complete_from_ms > self.first_ms:
-            self._found_gaps.append(Gap("limit", self.first_ms, complete_from_ms))
+        if lanes.omitted:
+            self._found_gaps.append(Gap("limit", self.first_ms, self.last_ms))
         tables = lanes.tables()
         for name in ("spans", "marks"):
             for row in tables[name]:
@@ -217,8 +220,9 @@ class Run:
                 gaps += [Gap(reason, node=node["node"], **span) for span in node[reason]]
         if folds.coverage.is_truncated_since(self.first_ms):
             gaps.append(Gap("limit", self.first_ms, None))
-        if folds.incidents.complete_from_ms > self.first_ms:
-            gaps.append(Gap("limit", self.first_ms, folds.incidents.complete_from_ms))
+        for complete_from_ms in (folds.storage.history.packed.complete_from_ms, folds.incidents.complete_from_ms):
+            if complete_from_ms > self.first_ms:
+                gaps.append(Gap("limit", self.first_ms, complete_from_ms))
         return sorted(gaps, key=lambda gap: gap.from_ms or 0)
 
     def _unrecorded_gaps(self) -> list[Gap]:
@@ -236,17 +240,6 @@ class Run:
         elif max(self.to_ms or 0, end_ms) > info.to_ms + MAX_STEP_MS:
             gaps.append(Gap("unrecorded", end_ms, self.to_ms))
         return gaps
-
-
-@contextmanager
-def explaining_write_errors() -> Iterator[None]:
-    """Turn the ``OSError`` of a temporary file into a ``ValueError``. It would be taken for one of the output."""
-    try:
-        yield
-    except OSError as error:
-        raise ValueError(
-            f"a temporary file cannot be written: {error.strerror}; set TMPDIR to another folder"
-        ) from None
 
 
 async def live_run(options: CommonOptions, start: Time | None, end: Time | None) -> Run:

@@ -1,7 +1,7 @@
 """The tables of ``vizctl sql``: their columns with the types of DuckDB, and the rows of all but ``events``."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from vizd.cli.spreadsheet import EVENT_COLUMNS, incident_row
@@ -62,18 +62,19 @@ COLUMNS = {
 """The type of each column, by table."""
 
 
-async def other_rows(run: Run) -> dict[str, Iterable[Mapping[str, Any]]]:
-    """Return the rows of the tables beside ``events``, without ``run``. A row can have further keys, or lack some.
+async def other_rows(run: Run, tables: Collection[str]) -> dict[str, Iterable[Mapping[str, Any]]]:
+    """Return the rows of these tables, except for ``events``, without ``run``. A row can have other keys, or lack some.
 
     Call it after the windows of the run have been read.
     """
-    spans = [_span_row(span) async for span in run.storage((FLUSH, COMPACTION, STALL))]
-    return {
-        "spans": spans,
-        "incidents": [_with_times(incident_row(incident)) for incident in run.incidents()],
-        "nodes": [{"node": node, "name": name} for node, name in run.names().items()],
-        "gaps": [_with_times(gap._asdict()) for gap in run.gaps()],
-    }
+    rows: dict[str, Iterable[Mapping[str, Any]]] = {}
+    # Reading the spans also finds out whether some are missing.
+    if "spans" in tables or "gaps" in tables:
+        rows["spans"] = [_span_row(span) async for span in run.storage((FLUSH, COMPACTION, STALL))]
+    rows["incidents"] = [_with_times(incident_row(incident)) for incident in run.incidents()]
+    rows["nodes"] = [{"node": node, "name": name} for node, name in run.names().items()]
+    rows["gaps"] = [_with_times(gap._asdict()) for gap in run.gaps()]
+    return {table: rows[table] for table in rows if table in tables}
 
 
 def _with_times(row: Mapping[str, Any]) -> dict[str, Any]:
