@@ -192,18 +192,20 @@ class Welcome(_message.Message):
     def __init__(self, stored_through: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., max_message_bytes: _Optional[int] = ..., daemon_version: _Optional[str] = ..., restate: _Optional[bool] = ..., window_ms: _Optional[int] = ..., window_left_ms: _Optional[int] = ..., advised_in_flight: _Optional[int] = ...) -> None: ...
 
 class Events(_message.Message):
-    __slots__ = ("first_seq", "sent_ms", "events", "restated", "dropped")
+    __slots__ = ("first_seq", "sent_ms", "events", "restated", "dropped", "poll_age_ms")
     FIRST_SEQ_FIELD_NUMBER: _ClassVar[int]
     SENT_MS_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     RESTATED_FIELD_NUMBER: _ClassVar[int]
     DROPPED_FIELD_NUMBER: _ClassVar[int]
+    POLL_AGE_MS_FIELD_NUMBER: _ClassVar[int]
     first_seq: int
     sent_ms: int
     events: _containers.RepeatedCompositeFieldContainer[VizEvent]
     restated: bool
     dropped: int
-    def __init__(self, first_seq: _Optional[int] = ..., sent_ms: _Optional[int] = ..., events: _Optional[_Iterable[_Union[VizEvent, _Mapping]]] = ..., restated: _Optional[bool] = ..., dropped: _Optional[int] = ...) -> None: ...
+    poll_age_ms: int
+    def __init__(self, first_seq: _Optional[int] = ..., sent_ms: _Optional[int] = ..., events: _Optional[_Iterable[_Union[VizEvent, _Mapping]]] = ..., restated: _Optional[bool] = ..., dropped: _Optional[int] = ..., poll_age_ms: _Optional[int] = ...) -> None: ...
 
 class Ack(_message.Message):
     __slots__ = ("stored_through", "received_through", "rejected", "rejected_count", "window_left_ms", "advised_in_flight", "backed_up")
