@@ -105,6 +105,20 @@ class EventTests(SynchronousTestCase):
         self.count(60)
         self.assertEqual(self.cluster.one().headline.named_losses, ((1, 3), (1, 0)))
 
+    def test_its_end_has_a_title_with_the_losses_of_all_rules(self) -> None:
+        self.cluster.send(self.cluster.event("Lsm.FlushStart", 1, owner=5, node=1))
+        self.lose_write(3, then_s=70)
+        self.cluster.close(1)
+        self.cluster.revive(1)
+        self.count(200)
+        incident = self.cluster.one()
+        self.assertFalse(incident.open)
+        self.assertNotIn("shard 3", incident.title)
+        self.assertEqual(
+            incident.headline.loss_title,
+            "A flush of shard 5 on node 1 did not finish in time; writes to shard 3 on node 1 began and never ended.",
+        )
+
     def test_a_series_pages_twice(self) -> None:
         for shard in range(4):
             self.lose_write(shard, then_s=100)
@@ -131,6 +145,8 @@ class ScheduleTests(ScheduleCase):
         newest = Outline(_LOSS, 1, "critical", round(1_000 * newest_s))
         places = tuple((1, shard) for shard in range(first, first + count))
         headline = replace(incident.headline, losses=((_LOSS, 1),), newest_losses=(newest,), named_losses=places)
+        if not incident.open:
+            headline = replace(headline, loss_title=f"All {count} shards.")
         return replace(with_loss(incident), headline=headline, title=f"{count} shards.")
 
     def use(self, pager: FakeReceiver) -> None:
@@ -166,28 +182,35 @@ class ScheduleTests(ScheduleCase):
         self.situation = Situation()
         self.assertEqual(self.kinds(60), ["failure"])
 
-    def test_the_end_adds_the_whole_loss_to_its_alert_and_closes_the_others(self) -> None:
-        alert = self.grow()
+    def test_the_end_opens_one_alert_for_the_whole_loss_and_closes_only_those_without_a_loss(self) -> None:
+        first = self.grow()
         outage = self.message(self.loss(opened("x", stopped=1), 4)).alert
         self.restart(self.loss(opened("x", stopped=1), 4))
-        closing, addendum = self.end()
-        self.assertEqual((addendum.alert, addendum.kind, addendum.closes_alert), (alert, "failure", False))
-        self.assertIn("ENDED: 4 shards.", addendum.title)
+        page, closing = self.end()
+        self.assertEqual((page.kind, page.is_update, page.closes_alert), ("failure", False, False))
+        self.assertEqual([subject.kind for subject in page.subjects], ["page"])
+        self.assertNotIn(page.alert, (first, outage))
+        self.assertIn("ENDED: All 4 shards.", page.title)
         self.assertEqual((closing.alert, closing.closes_alert), (outage, True))
+        self.restart()
+        self.assertEqual(self.during(120), [])
+
+    def assert_one_new_alert(self, messages: list[Message], *earlier: str) -> None:
+        [page] = [each for each in messages if not each.closes_alert]
+        self.assertEqual((page.kind, page.is_update), ("failure", False))
+        self.assertNotIn(page.alert, earlier)
 
     def test_it_does_so_after_a_merge(self) -> None:
-        alert = self.grow("y")
-        self.message(opened("x"))
+        alerts = self.grow("y"), self.message(opened("x")).alert
         self.assertEqual(self.during(5, ended("y", part_of="x"), self.loss(opened("x"), 4)), [])
-        self.assertEqual([each.alert for each in self.end() if not each.closes_alert], [alert])
+        self.assert_one_new_alert(self.end(), *alerts)
 
-    def test_a_pager_with_notes_gets_it_as_a_note(self) -> None:
+    def test_it_does_so_for_a_pager_with_notes(self) -> None:
         self.use(FakeReceiver("pager", True, takes_notes=True))
         alert = self.grow()
-        requests = [(each.alert, each.kind, each.is_update, each.closes_alert) for each in self.end()]
-        self.assertEqual(requests, [(alert, "info", True, False)])
+        self.assert_one_new_alert(self.end(), alert)
 
-    def test_an_alert_that_is_closed_needs_no_addendum(self) -> None:
+    def test_a_pager_with_one_key_gets_no_further_alert(self) -> None:
         self.use(FakeReceiver("pager", True, "mine"))
         self.grow()
         self.assertEqual([(each.alert, each.closes_alert) for each in self.end()], [("mine", True)])
@@ -201,24 +224,27 @@ class ScheduleTests(ScheduleCase):
         self.assertEqual(self.kinds(60, self.loss(opened("x"), 4)), ["failure"])
         self.assertEqual(self.end(), [])
 
-    def test_one_that_names_only_a_shard_which_has_lost_nothing_gets_it(self) -> None:
+    def test_one_whose_alert_names_only_a_shard_which_has_lost_nothing_gets_it(self) -> None:
         alert = self.grow()
-        self.assertEqual([each.alert for each in self.during(60, self.loss(ended("x"), 1, first=3))], [alert])
+        self.assert_one_new_alert(self.during(60, self.loss(ended("x"), 1, first=3)), alert)
 
-    def test_two_incidents_that_end_together_have_an_addendum_each(self) -> None:
-        alerts = {name: self.grow(name) for name in "xy"}
-        addenda = self.during(60, *(self.loss(ended(name), 4) for name in "xy"))
-        self.assertEqual({each.incident_id: each.alert for each in addenda}, alerts)
+    def test_two_incidents_that_end_together_get_an_alert_each(self) -> None:
+        alerts = {self.grow(name) for name in "xy"}
+        pages = self.during(60, *(self.loss(ended(name), 4) for name in "xy"))
+        self.assertEqual(sorted(each.incident_id for each in pages), ["x", "y"])
+        self.assertEqual(len(alerts | {each.alert for each in pages}), 4)
 
-    def test_it_is_tried_again_and_delays_no_page(self) -> None:
-        alert = self.grow()
-        self.assertEqual({each.alert for each in self.end(is_sent=False)}, {alert})
-        page, addendum = self.during(120, opened("y"))
-        self.assertEqual((page.incident_id, addendum.alert), ("y", alert))
+    def test_it_is_tried_again_with_the_same_key_also_after_a_restart_and_delays_no_page(self) -> None:
+        first = self.grow()
+        [alert] = {each.alert for each in self.end(is_sent=False)}
+        self.assertNotEqual(alert, first)
+        self.restart()
+        page, retry = self.during(120, opened("y"))
+        self.assertEqual((page.incident_id, retry.alert, retry.closes_alert), ("y", alert, False))
 
     def test_it_waits_for_the_end_of_a_silence(self) -> None:
         alert = self.grow()
         self.situation = Situation(silenced=Silenced(is_cluster=True))
         self.assertEqual(self.end(), [])
         self.situation = Situation()
-        self.assertEqual([each.alert for each in self.during(60)], [alert])
+        self.assert_one_new_alert(self.during(60), alert)

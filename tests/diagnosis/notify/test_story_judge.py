@@ -176,6 +176,13 @@ class LossTests(SynchronousTestCase):
         with self.assertRaisesRegex(AssertionError, "ended before the deadline"):
             judge(story_of(self.LOST_WRITE), Outcome(losses=[self.LOSS], end_s=171))
 
+    def test_an_end_may_ring_only_if_it_names_a_further_shard(self) -> None:
+        page = ring(175, self.TITLE, MAY_BE_LOST, closed_s=1_000)
+        for shards, reason in (("shards 0 and 2", None), ("shard 0", Blame.NEEDLESS)):
+            end = Ring(told(300, f"ENDED: {self.TITLE.replace('shard 0', shards)}", MAY_BE_LOST))
+            explained = explain_rings(story_of(self.LOST_WRITE), outcome_of(page, end), duties=[])
+            self.assertEqual([why for _, why in explained], [None, reason])
+
     def test_an_end_may_not_be_the_first_to_name_a_loss(self) -> None:
         end = told(300, f"ENDED: {self.TITLE}", MAY_BE_LOST)
         self.assertEqual(broken(story_of(self.LOST_WRITE), news=(end,), losses=[self.LOSS]), {LOST, FALSE})

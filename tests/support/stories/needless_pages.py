@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from tests.support.stories.duties import HANGING_START_S, PAGE_S, SAME_FAULT_S, Duty, due_s
 from tests.support.stories.outcome import Outcome, Ring
-from tests.support.stories.reading import ABOUT_LOSS, OUTAGE, Subject, Topic, names, nodes_in
+from tests.support.stories.reading import ABOUT_LOSS, OUTAGE, Subject, Topic, names, nodes_in, shards_in
 from tests.support.stories.story import OF_LOSS, OF_TWIN, SLOW_FLUSH_S, Fault, Kind, Span, Story
 
 _ELECTION_S = 2
@@ -97,7 +97,7 @@ def explain_rings(story: Story, outcome: Outcome, duties: list[Duty]) -> Iterato
             yield ring, cause[0].doubt if is_doubtful else None
         elif story.is_silenced(ring.at_s):
             yield ring, Blame.SILENCED if current else Blame.NEEDLESS
-        elif _meets_new_duty(story, ring, earlier, duties):
+        elif _meets_new_duty(story, ring, earlier, duties) or _ends_with_grown_loss(ring, earlier):
             yield ring, None
         else:
             yield ring, _ended_doubt(story, ring, earlier) or (Blame.SILENCED if current else Blame.NEEDLESS)
@@ -109,6 +109,15 @@ def _meets_new_duty(story: Story, ring: Ring, earlier: list[Ring], duties: list[
     """Return whether a ring is the first since a duty has begun, and meets it."""
     new = (duty for duty in duties if all(each.at_s < duty.span.from_s for each in earlier) and duty.is_met_by(ring))
     return any(not story.is_silenced(ring.at_s, frozenset({duty.subject.node} - {None})) for duty in new)
+
+
+def _ends_with_grown_loss(ring: Ring, earlier: list[Ring]) -> bool:
+    """Return whether a ring is the end of an incident, and its title has a shard whose loss no open alert names."""
+    if not (ring.told.title.startswith("ENDED") and ABOUT_LOSS.search(ring.told.text)):
+        return False
+    of_losses = (each.told for each in earlier if each.is_open(ring.at_s) and ABOUT_LOSS.search(each.told.text))
+    named = shards_in(" ".join(line for told in of_losses for line in told.statements))
+    return bool(named) and not shards_in(ring.told.title) <= named
 
 
 def _is_current(story: Story, reason: _Reason, at_s: float) -> bool:

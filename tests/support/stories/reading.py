@@ -11,6 +11,7 @@ _ABOUT_OUTAGE = re.compile(r"takes? no writes|stopped taking writes|fail or hang
 _CLAUSE_END = re.compile(r"[.;] ")
 _NODES = re.compile(r"\bnodes?[ -](\d+\b(?:(?:, | and )\d+\b)*|\d+)", re.IGNORECASE)
 """Matches "nodes 1, 2 and 3", and a name such as "node-2b"."""
+_SHARDS = re.compile(r"\bshards? (\d+(?:(?:, | and )\d+)*)", re.IGNORECASE)
 _ALL_NODES = re.compile(r"no node sen[dt]s? data", re.IGNORECASE)
 
 
@@ -60,6 +61,10 @@ def names(told: Told, subject: Subject) -> bool:
 
 def nodes_in(text: str) -> set[int]:
     return {int(number) for listed in _NODES.findall(text) for number in re.findall(r"\d+", listed)}
+
+
+def shards_in(text: str) -> set[int]:
+    return {int(number) for listed in _SHARDS.findall(text) for number in re.findall(r"\d+", listed)}
 
 
 def _clause_names(clause: str, subject: Subject) -> bool:

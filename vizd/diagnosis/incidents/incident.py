@@ -211,6 +211,7 @@ class Headline:
     :ivar newest_losses: the newest problem of each of them whose rule can tell when the data was lost.
     :ivar named_losses: the node and the shard of each problem of a loss that the sentences surely include; at most
         ``MAX_NUMBERS``.
+    :ivar loss_title: after its end, one sentence with the losses of all rules. Its title has only those of one.
     :ivar overdue_flushes: the keys of their problems, if no flush has lost data provided that these finish.
     :ivar stops: the shards that take no writes or are at risk, the newest stop first; at most ``MAX_NUMBERS``.
     :ivar failed_disks: the disks under these shards whose probes fail, even if they are no problems yet.
@@ -247,6 +248,7 @@ class Headline:
     disputed_nodes: tuple[int, ...] = ()
     newest_losses: tuple[Outline, ...] = ()
     named_losses: tuple[tuple[int | None, int | None], ...] = ()
+    loss_title: str = ""
 
 
 @dataclass(frozen=True, slots=True)

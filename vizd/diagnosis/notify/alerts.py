@@ -3,7 +3,7 @@
 A pager is a receiver that keeps an alert open until a request with the same key closes it. It rings only for a new
 key, so each piece of bad news opens another alert. The end of the incident closes them, one request each.
 Only an alert about lost data is left to a person, because the end of its incident brings no data back. If the loss has
-grown since that alert, the end is added to it as an *addendum*.
+grown since its alerts, the end opens one more: a pager may drop the text of a request for an alert that is open.
 """
 
 from collections.abc import Callable, Mapping
@@ -78,11 +78,11 @@ class Alerts:
         return knowledge.attempted != NOTHING or not knowledge.is_muted or notice.has_ended_with_loss
 
     def has_missed_loss(self, notice: Notice) -> bool:
-        """Return whether an incident with lost data has ended before it could ring, and may ring now."""
+        """Return whether an incident has ended with lost data that no alert names, and may ring now."""
         return False
 
-    def may_add_to_loss(self, notice: Notice) -> bool:
-        """Return whether an alert that stays open lacks the addendum of its incident, and may get it now."""
+    def has_grown_loss(self, notice: Notice) -> bool:
+        """Return whether an incident has ended with further losses than its alerts name, and its end is still due."""
         return False
 
     def mentions_open_loss(self, *, has_pager: bool) -> bool:
@@ -119,14 +119,17 @@ class _PagerAlerts(Alerts):
         return not self._receiver.fixed_alert
 
     def choose(self, notice: Notice, cluster_name: str | None, *, is_new: bool) -> str:
-        # With the same key, the pager rings only if a person has resolved the alert before it named the whole loss.
-        if self._lacks_addendum(notice):
-            return self._about_loss(notice)[-1]
+        if self.has_grown_loss(notice):
+            knowledge = self._knowledge(notice)
+            return knowledge.end_alert or notice.alert_key(cluster_name, taken=knowledge.alerts)
         return super().choose(notice, cluster_name, is_new=is_new)
 
     def record_attempt(self, notice: Notice, alert: str, *, is_bad: bool) -> None:
-        super().record_attempt(notice, alert, is_bad=is_bad)
         knowledge = self._knowledge(notice)
+        if self.has_grown_loss(notice):
+            self._record_end_alert(notice, alert)
+            return
+        super().record_attempt(notice, alert, is_bad=is_bad)
         losses = notice.stake.losses
         new_losses = losses - knowledge.confirmed.reports
         if new_losses and self._leaves_loss_open:
@@ -136,6 +139,16 @@ class _PagerAlerts(Alerts):
             knowledge.losses_by_alert = {key: each for key, each in earlier.items() if each}
             places = knowledge.places_by_alert | {alert: notice.loss_places}
             knowledge.places_by_alert = {key: places[key] for key in knowledge.losses_by_alert if key in places}
+            self._on_change()
+
+    def _record_end_alert(self, notice: Notice, alert: str) -> None:
+        knowledge = self._knowledge(notice)
+        if alert not in knowledge.alerts:
+            self._add(knowledge, alert)
+            knowledge.end_alert = alert
+            knowledge.losses_by_alert[alert] = notice.stake.losses
+            # It may not arrive. So it names nothing, and is tried again until the end is confirmed.
+            knowledge.places_by_alert[alert] = frozenset()
             self._on_change()
 
     def _add(self, knowledge: Knowledge, alert: str) -> None:
@@ -151,20 +164,18 @@ class _PagerAlerts(Alerts):
 
     def needs_end(self, notice: Notice) -> bool:
         awaits_unknown = notice.is_lost and bool(self._knowledge(notice).alerts)
-        lacks_loss = self._has_unknown_loss(notice) or self._lacks_addendum(notice)
-        return awaits_unknown or bool(self.to_close(notice)) or lacks_loss
+        return awaits_unknown or bool(self.to_close(notice)) or self._lacks_loss(notice)
 
     def has_missed_loss(self, notice: Notice) -> bool:
-        return self._has_unknown_loss(notice) and not self._knowledge(notice).is_muted
+        return self._lacks_loss(notice) and not self._knowledge(notice).is_muted
+
+    def _lacks_loss(self, notice: Notice) -> bool:
+        return self._has_unknown_loss(notice) or self.has_grown_loss(notice)
 
     def _has_unknown_loss(self, notice: Notice) -> bool:
         return notice.has_ended_with_loss and notice.stake.has_loss_beyond(self._knowledge(notice).confirmed)
 
-    def may_add_to_loss(self, notice: Notice) -> bool:
-        # If the pager refuses the addendum, that must not keep the other alerts open.
-        return self._lacks_addendum(notice) and not (self._knowledge(notice).is_muted or self.to_close(notice))
-
-    def _lacks_addendum(self, notice: Notice) -> bool:
+    def has_grown_loss(self, notice: Notice) -> bool:
         knowledge = self._knowledge(notice)
         is_end_due = notice.has_ended_with_loss and not notice.is_lost and knowledge.confirmed.level != ENDED
         if not is_end_due or self._has_unknown_loss(notice):

@@ -41,6 +41,7 @@ class Knowledge(msgspec.Struct):
     :ivar alerts: the keys of the alerts that may be open for the incident, the oldest first.
     :ivar losses_by_alert: the possible losses of data, by the key of the alert that has first reported them.
     :ivar places_by_alert: which losses the text of each of these alerts has. Release 3.2.0 has not stored that.
+    :ivar end_alert: the key of the alert that its end opens because the loss has grown; empty before the first attempt.
     :ivar is_muted: a silence holds back its messages.
     :ivar is_sending: the message with ``attempted`` is on its way.
     :ivar acknowledged_ms: the time of the newest acknowledgement that it knows.
@@ -57,6 +58,7 @@ class Knowledge(msgspec.Struct):
     acknowledged_ms: int = 0
     acknowledging_ms: int = 0
     places_by_alert: dict[str, _Places] = {}
+    end_alert: str = ""
 
     def merge(self, other: Knowledge, shared_shards: int) -> None:
         """Add what the receiver knows about an incident that has become a part of this one."""
@@ -101,6 +103,7 @@ class Notice(msgspec.Struct):
     :ivar generation: that of the ``State`` when it was made. A log that has gone back can have an incident again whose
         alerts are closed. This gives it other keys, because a pager may not ring for one that it knows.
     :ivar loss_places: those that its text has.
+    :ivar loss_title: after its end, a title that names all of them; empty if release 3.2.1 has stored the end.
     """
 
     id: str
@@ -133,6 +136,7 @@ class Notice(msgspec.Struct):
     acknowledgement: Acknowledgement | None = None
     generation: int = 0
     loss_places: _Places = frozenset()
+    loss_title: str = ""
 
     @property
     def incident_id(self) -> str:
@@ -188,6 +192,7 @@ class Notice(msgspec.Struct):
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
         self.acknowledgement = incident.acknowledgement
         self.loss_places = frozenset(incident.headline.named_losses)
+        self.loss_title = incident.headline.loss_title
         self.title = incident.title
         self.lines = [*_impact_lines(incident), _time_line(incident)]
         self.advice = advice_lines(incident)

@@ -41,14 +41,14 @@ class _Due(NamedTuple):
     :ivar knowledge: what the receiver knows about it so far.
     :ivar news: why it needs one.
     :ivar is_missed_loss: the news is the end, but a pager has yet to learn that data may be lost.
-    :ivar is_addendum: the news is the end, which completes a pager's alert about lost data.
+    :ivar is_grown_loss: that pager knows a part of the loss.
     """
 
     notice: Notice
     knowledge: Knowledge
     news: News
     is_missed_loss: bool
-    is_addendum: bool
+    is_grown_loss: bool
 
     @property
     def is_bad(self) -> bool:
@@ -105,7 +105,6 @@ class Outbox:
         """
         self.alerts = create_alerts(receiver, key, notices, on_change)
         self._takes_acknowledgements = not (receiver.is_pager or receiver.has_fixed_action)
-        self._takes_notes = receiver.takes_notes
         self._key = key
         self._pace = pace
         self._notices = notices
@@ -216,8 +215,8 @@ class Outbox:
         first = all_due[0]
         # A line in that list would hide a loss. And the alert about it stays open, so no other incident may share it.
         all_due = [due for due in all_due if due.has_unknown_loss == first.has_unknown_loss]
-        # An addendum belongs to the alert of its own incident.
-        all_due = [first] if first.is_addendum else [due for due in all_due if not due.is_addendum]
+        # The title has to name a loss that has grown.
+        all_due = [first] if first.is_grown_loss else [due for due in all_due if not due.is_grown_loss]
         has_bad_news = any(due.notice.stake.is_beyond(due.knowledge.attempted) for due in all_due)
         if not self._pace.try_acquire(now_s, first.urgency, has_bad_news=has_bad_news):
             if self._pace.may_request(now_s):
@@ -232,10 +231,6 @@ class Outbox:
             self._record_attempt(due, alert)
         news = {due.notice.id: due.news for due in all_due}
         message = self._compose(notices, situation, news)._replace(alert=alert)
-        if first.is_addendum:
-            note = message._replace(closes_alert=False)
-            # Without notes, only a request that could open the alert adds to it.
-            return note if self._takes_notes else note._replace(kind="failure", is_update=False)
         if first.is_missed_loss:
             subjects = tuple(replace(subject, kind=PAGE) for subject in message.subjects)
             return message._replace(kind="failure", closes_alert=False, is_update=False, subjects=subjects)
@@ -243,6 +238,8 @@ class Outbox:
 
     def _as_worded(self, due: _Due, situation: Situation) -> Notice:
         """Return a notice whose text names the faults that the receiver does not know."""
+        if due.is_grown_loss:
+            return replace(due.notice, title=due.notice.loss_title or due.notice.title)
         faults = due.notice.stake.faults_beyond(due.knowledge.confirmed)
         if not (due.news.is_bad and faults):
             return due.notice
@@ -267,8 +264,8 @@ class Outbox:
             news = self._news(notice, now_s, situation)
             if news is not None:
                 is_missed_loss = self.alerts.has_missed_loss(notice)
-                is_addendum = self.alerts.may_add_to_loss(notice)
-                all_due.append(_Due(notice, self._knowledge(notice), news, is_missed_loss, is_addendum))
+                is_grown_loss = self.alerts.has_grown_loss(notice)
+                all_due.append(_Due(notice, self._knowledge(notice), news, is_missed_loss, is_grown_loss))
         return sorted(all_due, key=_Due.rank)
 
     def _news(self, notice: Notice, now_s: float, situation: Situation) -> News | None:
@@ -276,7 +273,7 @@ class Outbox:
         knowledge = self._knowledge(notice)
         if not self._concerns(notice):
             return None
-        if self.alerts.has_missed_loss(notice) or self.alerts.may_add_to_loss(notice):
+        if self.alerts.has_missed_loss(notice):
             return News.END
         if notice.level == ENDED:
             awaits_end_of_silence = knowledge.is_muted and knowledge.attempted == NOTHING

@@ -118,6 +118,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         losses=_losses(record, loss_problems),
         newest_losses=_newest_losses(loss_problems),
         named_losses=_named_losses(loss_problems),
+        loss_title="" if is_open else _loss_title(loss_problems, labels),
     )
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
@@ -307,6 +308,11 @@ def _named_losses(loss_problems: Sequence[Problem]) -> tuple[tuple[int | None, i
         # While a problem of its rule lasts, a title leaves out those that have ended.
         named += [problem for problem in problems if problem.to_ms is None] or problems
     return tuple(dict.fromkeys((problem.node, problem.shard) for problem in named))[-MAX_NUMBERS:]
+
+
+def _loss_title(loss_problems: Sequence[Problem], labels: Labels) -> str:
+    clauses = (problem_clause(rule.wording.ended, problems, labels) for rule, problems in group_by_rule(loss_problems))
+    return labels.sentence("; ".join(clauses))
 
 
 def _overdue_flushes(record: Record) -> tuple[str, ...]:
