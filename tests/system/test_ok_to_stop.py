@@ -19,7 +19,7 @@ from tests.support.processes.daemon import Daemon
 from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
-from tests.support.watch.server import VIEW, NodeServer
+from tests.support.watch.server import NodeServer
 from tests.support.web.schemas import Described
 from tests.support.web.webhook import Webhook
 from vizd.opener.node_port import READS_AT_ONCE
@@ -215,7 +215,7 @@ class QuestionTests(NodesCase):
         self.start_daemon(f"--port={port}")
         self.assertRegex(waiting.stdout.readline(), "^UNKNOWN: .*'db-1' is not a member")
 
-    def test_a_watched_node_that_has_just_frozen_does_not_count(self) -> None:
+    def test_a_watched_node_counts_only_with_a_poll_that_began_after_the_question(self) -> None:
         servers = [NodeServer(f"db-{number}") for number in (1, 2, 3)]
         for server in servers:
             peers = {other.name: "alive" for other in servers if other is not server}
@@ -223,10 +223,12 @@ class QuestionTests(NodesCase):
             server.start()
             self.addCleanup(server.stop)
             self.addCleanup(server.running.set)
-        daemon = self.start_daemon(f"--watch={','.join(map(str, servers))}", prelude=SHORT_WAITS)
+        daemon = self.start_daemon(prelude=SHORT_WAITS)
+        self.start("watch", *map(str, servers), f"--grpc=127.0.0.1:{daemon.grpc_port}")
         self.assertIn("YES: Any one node", self.ask("ok-to-stop", "--wait=2m"))
+
+        # After this answer, the watcher pauses for 5 s, in which the stand-in goes on with its heartbeats.
+        slow_answers = servers[1].slow_down_view(1.7)
+        daemon.wait_until(lambda: slow_answers)
         servers[1].running.clear()
-        # After a slow answer, as on a busy machine, the watcher waits longer before it asks again.
-        asked_before = servers[1].asked[VIEW]
-        daemon.wait_until(lambda: servers[1].asked[VIEW] > asked_before)
         self.assertIn("db-2 sends no data", daemon.get("/api/ok-to-stop?nodes=db-3")[1]["reason"])

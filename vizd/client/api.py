@@ -122,7 +122,7 @@ class Api:
         return await self._http.get_map("/api/shards", {"at": at_ms, **_filter_parameters(shards=shards)})
 
     async def ok_to_stop(self, nodes: Iterable[int | str] = ()) -> OkToStop:
-        """Return ``/api/ok-to-stop``: whether some nodes may be stopped together. This takes up to 4 s.
+        """Return ``/api/ok-to-stop``: whether some nodes may be stopped together. This takes up to 8 s.
 
         :param nodes: their numbers, names or labels; none: each member alone.
         """
@@ -130,7 +130,7 @@ class Api:
         return cast(OkToStop, await self._http.get_map("/api/ok-to-stop", {"nodes": ",".join(names) or None}))
 
     async def open_shards(self, node: int | str) -> OpenShards:
-        """Return ``/api/open-shards``: the shards in use, and those that a node has open. This takes up to 4 s.
+        """Return ``/api/open-shards``: the shards in use, and those that a node has open. This takes up to 8 s.
 
         :param node: its number, name or label.
         """

@@ -89,7 +89,12 @@ def hello_message(hello: Hello) -> bytes:
 
 
 def events_message(
-    first_seq: int, sent_ms: int, dropped: int, framed_events: Iterable[bytes] = (), restated: bool = False
+    first_seq: int,
+    sent_ms: int,
+    dropped: int,
+    framed_events: Iterable[bytes] = (),
+    restated: bool = False,
+    poll_age_ms: int = 0,
 ) -> bytes:
     """Return a batch or a heartbeat as an encoded ``PublishRequest``.
 
@@ -98,8 +103,9 @@ def events_message(
     :param dropped: total number of events dropped before they had a sequence number.
     :param framed_events: from ``framed_event``; none for a heartbeat.
     :param restated: whether the daemon has requested these events again.
+    :param poll_age_ms: only a watcher states it.
     """
     # Protobuf allows the fields of a message in any order, so the events can simply follow the other fields.
-    head = Events(first_seq=first_seq, sent_ms=sent_ms, dropped=dropped, restated=restated).SerializeToString()
-    body = b"".join((head, *framed_events))
+    head = Events(first_seq=first_seq, sent_ms=sent_ms, dropped=dropped, restated=restated, poll_age_ms=poll_age_ms)
+    body = b"".join((head.SerializeToString(), *framed_events))
     return b"".join((_EVENTS_TAG, _varint(len(body)), body))

@@ -78,6 +78,8 @@ class Sender:
         """Whether the event loop is in the program's token function. Any thread may read it."""
         self.pong_timeout_ms = _PONG_TIMEOUT_MS
         """A change applies from the next stream on."""
+        self.poll_age_ms: Callable[[], int] = lambda: 0
+        """Returns that field of ``Events``. A watcher sets it before the start."""
 
         # For ``stats``. Only the event loop changes these.
         self._connected = False
@@ -209,6 +211,7 @@ class Sender:
                 log=self._log,
                 metadata=metadata,
                 cleared=settings.cleared,
+                poll_age_ms=self.poll_age_ms,
             )
             try:
                 await self._stream.run(hello, self._on_welcome)

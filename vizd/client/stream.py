@@ -94,6 +94,7 @@ class PublishStream:
         log: logging.Logger,
         metadata: Metadata = (),
         cleared: Callable[[], Awaitable[object]] = at_once,
+        poll_age_ms: Callable[[], int] = lambda: 0,
     ) -> None:
         """Start the call. ``run`` has to follow, which also ends it.
 
@@ -102,11 +103,13 @@ class PublishStream:
         :param metadata: the metadata of the call, such as a token.
         :param cleared: is awaited before each batch, and before each heartbeat of an idle stream. It can keep the
             stream silent.
+        :param poll_age_ms: returns that field of ``Events``, for a watcher.
         """
         self.ack_count = 0
         self._outbox = outbox
         self._timing = timing
         self._now_ms = now_ms
+        self._poll_age_ms = poll_age_ms
         self._clearance = _Clearance(cleared)
         self._rejections = _Rejections(log)
         self._windows = WindowClock()
@@ -252,6 +255,7 @@ class PublishStream:
                 dropped=dropped,
                 framed_events=batch.events,
                 restated=batch.restated,
+                poll_age_ms=self._poll_age_ms(),
             )
             await self._call.write(message)
             if self._timing.confirms and batch.events:

@@ -98,7 +98,7 @@ class OpenedFile(MultiService):
         )
         status = _FileStatus(loaded.log, stream.clients, admission, loaded.info.simulated_nodes)
         metrics = Exposition(ClusterCollector(loaded.log, folds, present, Tally()))
-        stop_answers = cache(lambda: StopAnswers(folds.cluster, folds.insight.open_findings(), present, sample=None))
+        stop_answers = cache(lambda: StopAnswers(folds.insight, folds.incidents, present, sample=None))
         parts = create_parts(stream, folds, present, status, metrics, lambda listener: listener(stop_answers()))
         file_times = loaded.log.running_times(MAX_STEP_MS)
         self.parts = dataclasses.replace(

@@ -2,10 +2,13 @@
 
 A frozen node counts as talking for 5 s, and a script asks just after it has stopped the previous node. So only what the
 nodes send after a question counts. All questions that arrive at about the same time share one roll call.
+
+The stand-in of a watched node also sends between two polls. So it counts only with a poll that began after the call.
 """
 
 import math
 import secrets
+import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
@@ -18,6 +21,7 @@ from vizd.diagnosis.verdicts.status import TALKING
 from vizd.diagnosis.verdicts.stops.sample import Sample, Sampler, SampleStart
 from vizd.eventlog.roll_calls import Heard, RollCall
 from vizd.eventlog.window import Window
+from vizd.events.watchers import is_stand_in
 from vizd.folds import Folds
 from vizd.ingest.registry import Stream
 
@@ -27,12 +31,13 @@ _GATHERING_S = 0.25
 """A roll call begins this long after the first question that waits for it. That limits them to four in a second."""
 _IN_FLIGHT_S = 0.25
 """A message that arrives within this time of a roll call may have been sent before it."""
-_WATCHER_LAG_S = 2.1
-"""A watcher goes on for 2 s after its node has frozen. This is also the shortest sample."""
-_LAST_ANSWER_S = 3.3
-"""By then, each stream that lives has had a heartbeat after ``_WATCHER_LAG_S``."""
+_REPLIES_S = (2.1, 3.3, 4.3, 5.3, 6.3, 7.3)
+"""When a daemon says which nodes it has heard. The first is the shortest sample. By the second, each stream that lives
+has had a heartbeat. The others are for a watcher, which pauses for up to 5 s after a slow answer."""
 _TIMEOUT_S = 3.7
-"""The wait for all answers. With ``_GATHERING_S``, a question takes less than 4 s."""
+"""The wait for all replies. With ``_GATHERING_S``, a question takes less than 4 s."""
+_WATCHED_TIMEOUT_S = 7.7
+"""The same with watched nodes. A client waits for 10 s."""
 _SPACING_S = 1.0
 """The least time between the ends of two roll calls, unless one times out. An answer about a large cluster takes most
 of a tick, so scripts that ask in turn would otherwise delay the dashboards."""
@@ -54,6 +59,27 @@ class _Call:
     heard: set[int] = field(default_factory=set)
 
 
+@dataclass(slots=True)
+class _Reply:
+    """What this daemon hears after a roll call of any daemon.
+
+    :ivar from_s: since when a poll counts, by the monotonic clock.
+    :ivar counts: the number of messages that each stream had then.
+    :ivar heard: the nodes of the last ``Heard``; ``None`` before the first.
+    """
+
+    call_id: str
+    from_s: float
+    counts: Mapping[Stream, int]
+    heard: tuple[int, ...] | None = None
+
+    def has_heard(self, stream: Stream) -> bool:
+        if is_stand_in(stream.known.publisher.incarnation):
+            return stream.polled_s >= self.from_s
+        # A stream without a count has opened since.
+        return stream not in self.counts or stream.messages > self.counts[stream]
+
+
 class StopQuestions(Service):
     """Holds the roll calls of one daemon, and answers those of all daemons."""
 
@@ -67,11 +93,13 @@ class StopQuestions(Service):
         submit: Callable[[RollCall | Heard], None],
         doubt: Callable[[], str],
         reactor: IReactorTime,
+        monotonic: Callable[[], float] = time.monotonic,
     ) -> None:
         """
         :param streams: returns the open streams of this daemon, by their node.
         :param submit: appends something to the log with the next window.
         :param doubt: returns a sentence if the daemon can't tell anything now, and else an empty text.
+        :param monotonic: the clock of ``Stream.polled_s``.
         """
         self._folds = folds
         self._present = present
@@ -79,6 +107,7 @@ class StopQuestions(Service):
         self._submit = submit
         self._doubt = doubt
         self._reactor = reactor
+        self._monotonic = monotonic
         self._sampler = Sampler(folds.cluster)
         self._gathered: list[Listener] = []
         self._calls: dict[str, _Call] = {}
@@ -87,7 +116,7 @@ class StopQuestions(Service):
         self._timers: list[IDelayedCall] = []
 
     def ask(self, listener: Listener) -> None:
-        """Call ``listener`` within 4 s. The caller limits the number of questions."""
+        """Call ``listener`` within 4 s, or 8 s if a node is watched. The caller limits the number of questions."""
         doubt = self._doubt()
         if doubt:
             listener(self._answers(None, doubt))
@@ -119,7 +148,7 @@ class StopQuestions(Service):
             self._sampler.fold(window)
         for item in window.roll_calls:
             if isinstance(item, RollCall):
-                self._begin_answer(item.id)
+                self._process_call(item.id)
             elif call := self._calls.get(item.id):
                 call.has_reply = True
                 call.heard.update(item.nodes)
@@ -132,7 +161,8 @@ class StopQuestions(Service):
 
     def _begin_call(self) -> None:
         call_id = secrets.token_hex(8)
-        timeout = self._call_later(_TIMEOUT_S, self._end_call, call_id)
+        is_watched = any(status.watched for status in self._folds.cluster.statuses.nodes.values())
+        timeout = self._call_later(_WATCHED_TIMEOUT_S if is_watched else _TIMEOUT_S, self._end_call, call_id)
         self._calls[call_id] = _Call(self._gathered, self._sampler.start(), timeout)
         self._gathered = []
         self._submit(RollCall(call_id))
@@ -162,33 +192,25 @@ class StopQuestions(Service):
 
     def _answers(self, sample: Sample | None, doubt: str) -> StopAnswers:
         folds = self._folds
-        return StopAnswers(folds.cluster, folds.insight.open_findings(), self._present, sample, doubt)
+        return StopAnswers(folds.insight, folds.incidents, self._present, sample, doubt)
 
     # Answering a roll call of any daemon.
 
-    def _begin_answer(self, call_id: str) -> None:
+    def _process_call(self, call_id: str) -> None:
         # A daemon that starts reads old windows, whose roll calls have long ended.
-        if not self.running:
-            return
-        counts: dict[Stream, int] = {}
-        self._call_later(_IN_FLIGHT_S, self._note_counts, counts, False)
-        self._call_later(_WATCHER_LAG_S, self._answer_first, call_id, counts)
-        self._call_later(_LAST_ANSWER_S, self._answer, call_id, counts)
+        if self.running:
+            self._call_later(_IN_FLIGHT_S, self._begin_reply, call_id)
 
-    def _answer_first(self, call_id: str, counts: dict[Stream, int]) -> None:
-        """Give the answer that suffices if no node is watched or frozen."""
-        self._note_counts(counts, of_watchers=True)
-        self._answer(call_id, counts)
-
-    def _note_counts(self, counts: dict[Stream, int], of_watchers: bool) -> None:
-        """Add the number of messages so far, of either the streams of watchers or the others."""
+    def _begin_reply(self, call_id: str) -> None:
         # A copy, because the gRPC thread changes the streams.
-        for stream in list(self._streams().values()):
-            if stream.known.publisher.is_of_watcher == of_watchers:
-                counts[stream] = stream.messages
+        counts = {stream: stream.messages for stream in list(self._streams().values())}
+        reply = _Reply(call_id, self._monotonic(), counts)
+        for at_s in _REPLIES_S:
+            self._call_later(at_s - _IN_FLIGHT_S, self._send_reply, reply)
 
-    def _answer(self, call_id: str, counts: Mapping[Stream, int]) -> None:
+    def _send_reply(self, reply: _Reply) -> None:
         streams = list(self._streams().items())
-        # A stream without a count has opened since.
-        heard = [node for node, stream in streams if stream not in counts or stream.messages > counts[stream]]
-        self._submit(Heard(call_id, tuple(heard)))
+        heard = tuple(node for node, stream in streams if reply.has_heard(stream))
+        if heard != reply.heard:
+            reply.heard = heard
+            self._submit(Heard(reply.call_id, heard))

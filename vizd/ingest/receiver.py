@@ -16,7 +16,7 @@ from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoded, Decoder
 from vizd.events.facet import Facets
 from vizd.events.fsync_templates import FsyncTemplates
-from vizd.events.watchers import is_watcher
+from vizd.events.watchers import is_stand_in, is_watcher
 from vizd.ingest.errors import CallError
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish_call import PublishCall
@@ -33,6 +33,8 @@ MAX_MESSAGE_EVENTS = 10_000
 SKEW_STEP_MS = 250
 """The clock difference of a node is marked again when it has changed by this much, so that heartbeats alone create no
 windows."""
+_USUAL_POLL_AGE_MS = 2_000
+"""For a stand-in that states none, as in a replay. A watcher polls each second, and waits a second for the answer."""
 _MAX_PIECE_BYTES = 120 << 10
 """A piece of this size as protobuf fits in a window. As JSON, a text is up to six times as long, and the rest of an
 event has less than 500 bytes."""
@@ -88,6 +90,9 @@ class EventReceiver:
             raise CallError("RESOURCE_EXHAUSTED", f"{count} events in a message: at most {MAX_MESSAGE_EVENTS}")
         # An invalid message is refused as a whole, before any piece of it is taken.
         self._registry.check_message(stream, message.first_seq, count, message.dropped)
+        if is_stand_in(stream.known.publisher.incarnation):
+            poll_age_ms = message.poll_age_ms or _USUAL_POLL_AGE_MS
+            stream.polled_s = asyncio.get_running_loop().time() - poll_age_ms / 1_000
         skew_ms = None
         if message.sent_ms:
             skew_ms = message.sent_ms - self._now_ms()

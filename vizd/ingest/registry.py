@@ -12,6 +12,7 @@ The registry uses no gRPC, threads or clock. Methods that change the state of a 
 change, which the caller appends to the log.
 """
 
+import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -193,6 +194,7 @@ class Stream:
     :ivar version: ``Hello.node_version``.
     :ivar is_finished: the node has sent its last message, and only waits for the last ack.
     :ivar messages: how many it has had, with the heartbeats.
+    :ivar polled_s: for a stand-in: when the last answered poll of its node began, by the clock of the event loop.
     """
 
     known: KnownPublisher
@@ -203,6 +205,7 @@ class Stream:
     version: str = ""
     is_finished: bool = False
     messages: int = 0
+    polled_s: float = -math.inf
 
 
 @dataclass(frozen=True, slots=True)

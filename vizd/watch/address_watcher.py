@@ -191,11 +191,12 @@ class AddressWatcher:
     async def _ask_grpc(self) -> bool:
         """Ask for the node's view, and publish what has changed. ``PortLoop`` explains the result and the errors."""
         listing = self._roster.listing
+        asked_ms = monotonic_ms()
         try:
             view = await self._ask_view()
             if view is None:
                 return False
-            is_back = await self.node.accept_view(view, self.shown_address.grpc)
+            is_back = await self.node.accept_view(view, self.shown_address.grpc, asked_ms)
         finally:
             if not self._was_asked:
                 self._was_asked = True

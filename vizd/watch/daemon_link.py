@@ -59,11 +59,17 @@ class DaemonLink:
         self.hang_check = HangCheck(target, lambda: self.describe_node(""))
 
     async def open_stream(
-        self, node: int, name: str, incarnation: int, wait_to_send: Callable[[], Awaitable[object]] = at_once
+        self,
+        node: int,
+        name: str,
+        incarnation: int,
+        wait_to_send: Callable[[], Awaitable[object]] = at_once,
+        poll_age_ms: Callable[[], int] = lambda: 0,
     ) -> Publisher:
         """Start a publisher with this number, name and incarnation, and return it without waiting for a connection.
 
         :param wait_to_send: is awaited before each message, so it can keep the stream silent.
+        :param poll_age_ms: returns that field of each message.
         :raises ValueError: ``target`` is a URL.
         """
         publisher = WatcherPublisher(
@@ -78,6 +84,7 @@ class DaemonLink:
             # 0 means that no time is sent. The daemon would take the watcher's time for the clock of the node.
             now_ms=lambda: 0,
             cleared=wait_to_send,
+            poll_age_ms=poll_age_ms,
             log=_stream_log,
         )
         self.hang_check.add(publisher)

@@ -30,10 +30,11 @@ _log = logging.getLogger("vizd.watch")
 class WatcherPublisher(Publisher):
     """A publisher that waits long for a silent daemon, so that a ``HangCheck`` can decide when to leave it."""
 
-    def __init__(self, *arguments: Any, **options: Any) -> None:
-        """The parameters are those of ``Publisher``."""
+    def __init__(self, *arguments: Any, poll_age_ms: Callable[[], int] = lambda: 0, **options: Any) -> None:
+        """:param poll_age_ms: returns that field of ``Events``. The other parameters are those of ``Publisher``."""
         super().__init__(*arguments, **options)
         self._sender.pong_timeout_ms = _PONG_TIMEOUT_MS
+        self._sender.poll_age_ms = poll_age_ms
 
     @property
     def stream(self) -> PublishStream | None:

@@ -101,15 +101,21 @@ class NodeReporter:
     """Opens and ends the stand-ins of one address, and publishes on them."""
 
     def __init__(
-        self, link: DaemonLink, own_stream: Publisher, wait_until_answering: Callable[[], Awaitable[object]]
+        self,
+        link: DaemonLink,
+        own_stream: Publisher,
+        wait_until_answering: Callable[[], Awaitable[object]],
+        poll_age_ms: Callable[[], int],
     ) -> None:
         """
         :param own_stream: the watcher's own stream.
         :param wait_until_answering: is awaited before each message of a stand-in, also before a heartbeat.
+        :param poll_age_ms: returns that field of each such message.
         """
         self._link = link
         self._own_stream = own_stream
         self._wait_until_answering = wait_until_answering
+        self._poll_age_ms = poll_age_ms
         self._stand_in: _StandIn | None = None
         self._requests: RequestCounter | None = None
         """Counts the requests of the present process; ``None`` until the daemon has been asked about that process."""
@@ -162,7 +168,7 @@ class NodeReporter:
             self._describe_at_s = time.monotonic() + _DESCRIBE_INTERVAL_S
             return
         publisher = await self._link.open_stream(
-            known.node, view.name, incarnation, wait_to_send=self._wait_until_answering
+            known.node, view.name, incarnation, wait_to_send=self._wait_until_answering, poll_age_ms=self._poll_age_ms
         )
         self._stand_in = _StandIn(known.node, publisher, Changes(known.node))
 

@@ -22,6 +22,8 @@ _SETTLED_EPOCH = 60
 """A process with this epoch has run for about a minute, and the verdicts no longer doubt it because of its start."""
 _SILENT_S = 3.0
 """After a silence of this length, Swim may have suspected the node, so its next answer is published as ``Alive``."""
+_MAX_POLL_AGE_MS = 2**32 - 1
+"""The limit of the field. A suspend of the machine can be longer."""
 
 _log = logging.getLogger("vizd.watch")
 
@@ -47,8 +49,10 @@ class WatchedNode:
         self.process: Process | None = None
         self.answered_at_s = time.monotonic()
         self.is_known_to_daemon = False
-        self.reporter = NodeReporter(link, own_stream, self.wait_until_answering)
+        self.reporter = NodeReporter(link, own_stream, self.wait_until_answering, self._poll_age_ms)
         self._answering = asyncio.Event()
+        self._polled_ms = 0
+        """When the last question began that the node has answered, by ``monotonic_ms``."""
 
     @property
     def is_answering(self) -> bool:
@@ -64,20 +68,27 @@ class WatchedNode:
         """Return as soon as ``is_answering`` is true."""
         await self._answering.wait()
 
+    def _poll_age_ms(self) -> int:
+        """Return how old the evidence is that the node runs. The stand-in also sends in a pause between questions."""
+        # 0 would mean that it is not stated.
+        return max(1, min(monotonic_ms() - self._polled_ms, _MAX_POLL_AGE_MS))
+
     # Answers.
 
-    async def accept_view(self, view: View, address: str) -> bool:
+    async def accept_view(self, view: View, address: str, asked_ms: int) -> bool:
         """Process an answer of the node: notice a restart, and open the stand-in if there is none.
 
         Return whether the node has to be published as alive, because it had no stand-in or was silent.
 
         :param address: how the log output names the address.
+        :param asked_ms: when the question began, by ``monotonic_ms``.
         :raises NoAnswer: as ``NodeReporter.open_stand_in``.
         """
         was_silent = time.monotonic() - self.answered_at_s >= _SILENT_S
         self.answered_at_s = time.monotonic()
         await self._follow_process(view, address)
         self.reporter.cancel_failed_stand_in()
+        self._polled_ms = asked_ms
         self._answering.set()
         had_stand_in = self.reporter.has_stand_in
         if not had_stand_in:

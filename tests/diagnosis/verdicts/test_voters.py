@@ -59,7 +59,7 @@ class VoterTests(ScriptedTests):
         file = Folds(past.settings)
         file.insight.restore(list(past.insight.keyframe()))
         file.cluster.rewind(position, end_ms)
-        answers = StopAnswers(file.cluster, [], Present(file.silences, file.cluster), sample=None)
+        answers = StopAnswers(file.insight, file.incidents, Present(file.silences, file.cluster), sample=None)
         self.assertEqual(answers.about({3})["reason"], "The daemon can't see all replicas of shards 1, 2 and 3.")
 
     def test_a_stated_number_does_not_lower_the_inferred_one(self) -> None:

@@ -32,7 +32,7 @@ def answers_of(
     during()
     cluster.after_fold = lambda _: None
     sample = sampler.end(start, heard=set(cluster.talking()) - unheard)
-    return StopAnswers(folds.cluster, folds.insight.open_findings(), Present(folds.silences, folds.cluster), sample)
+    return StopAnswers(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), sample)
 
 
 class AskedRecording(SimulatedDaemon):

@@ -7,6 +7,7 @@ from twisted.internet.task import Clock
 from tests.support.sim.daemon import SimulatedDaemon
 from vizd.daemon.stop_questions import StopQuestions
 from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.messages.stops import OkToStop
 
 
@@ -20,7 +21,7 @@ class SimulatedQuestions:
         folds = daemon.folds
         present = Present(folds.silences, folds.cluster)
         self._questions = StopQuestions(
-            folds, present, lambda: daemon.registry.streams, daemon.submit, lambda: "", self._clock
+            folds, present, lambda: daemon.registry.streams, daemon.submit, lambda: "", self._clock, daemon.loop.time
         )
         self._questions.startService()
         daemon.after_fold = self._questions.process_window
@@ -35,11 +36,17 @@ class SimulatedQuestions:
         asked = set(nodes)
         self._questions.ask(lambda answers: on_answer(answers.about(asked) if asked else answers.about_each))
 
-    def answer(self, *nodes: int) -> OkToStop:
-        """Ask, and run the daemon until it answers."""
-        answers: list[OkToStop] = []
-        self.ask(nodes, answers.append)
-        while not answers:
+    def answers(self) -> StopAnswers:
+        """Ask, and run the daemon until the roll call has ended."""
+        results: list[StopAnswers] = []
+        self.advance()
+        self._questions.ask(results.append)
+        while not results:
             self._daemon.run(self._daemon.tick_s)
             self.advance()
-        return answers[0]
+        return results[0]
+
+    def answer(self, *nodes: int) -> OkToStop:
+        """The same for the answer about some nodes, or about each member."""
+        answers = self.answers()
+        return answers.about(set(nodes)) if nodes else answers.about_each

@@ -1,14 +1,14 @@
 """The answers to "May I stop these nodes?": the verdict of ``StopJudge``, the open findings and the silences."""
 
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Iterator, Mapping, Set
 from functools import cached_property
 from typing import cast
 
-from vizd.diagnosis.findings.finding import Finding
+from vizd.diagnosis.findings.fold import Insight
+from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.incidents.text.advice import action_against
 from vizd.diagnosis.incidents.tracking.problem import Problem
-from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
 from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, UNSETTLED, Obstacle
 from vizd.diagnosis.verdicts.stops.open_shards import open_anywhere, open_on
@@ -41,21 +41,21 @@ class StopAnswers:
     """The answers about one instant. Use it at once: each shard is checked only the first time."""
 
     def __init__(
-        self, cluster: Cluster, findings: Iterable[Finding], present: Present, sample: Sample | None, doubt: str = ""
+        self, insight: Insight, incidents: Incidents, present: Present, sample: Sample | None, doubt: str = ""
     ) -> None:
         """
-        :param findings: the open ones.
         :param sample: ``None`` for an incident file, in which no further events come.
         :param doubt: a sentence, if the daemon can't tell anything.
         """
-        self._cluster = cluster
+        cluster = self._cluster = insight.cluster
+        self._incidents = incidents
         self._at_ms = cluster.time.now_ms
         """The checks can take several windows, and do not see what changes in these."""
         self._labels = cluster.members.labels
         self._present = present
         self._sample = sample
         self._doubt = doubt
-        problems = list(map(Problem.of_finding, findings))
+        problems = list(map(Problem.of_finding, insight.open_findings()))
         self._conflicts = [problem for problem in problems if problem.rule in _CONFLICT_RULES]
         self._losses = [problem for problem in problems if problem.rule in _LOSS_RULES]
         checks: StatusChecks = EvidenceChecks(cluster, sample)
@@ -67,6 +67,11 @@ class StopAnswers:
         self._judge = StopJudge(cluster, checks)
         self._of_members: dict[int, StopAnswer] = {}
         self._unchecked_of_members: set[int] = set()
+
+    @property
+    def heard(self) -> Set[int]:
+        """The nodes that have sent something since the question; none for a file, or if the daemon can't tell."""
+        return frozenset() if self._doubt or self._sample is None else self._sample.heard
 
     def prepare(self, nodes: Set[int]) -> Iterator[None]:
         """Do the long work for some members, or else for each alone, and yield after each slice."""
@@ -114,7 +119,7 @@ class StopAnswers:
         else:
             answer["in_use"] = sorted(open_anywhere(cluster))
             # Otherwise the daemon may not have noticed a restart yet, and would list the shards of the old process.
-            if node in self._sample.heard and cluster.members.is_talking(node):
+            if node in self.heard and cluster.members.is_talking(node):
                 answer["open"] = sorted(open_on(cluster, node))
         return answer
 

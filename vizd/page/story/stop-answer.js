@@ -3,7 +3,7 @@ import { Latest, Refresh } from "../net/requests.js";
 import { formatClock } from "../text/clocks.js";
 import { add, element, part, setHidden, setPieces, setText, showEach } from "../ui/dom.js";
 
-/** Each question asks all daemons of the log which nodes they hear, and takes 2 to 4 s. */
+/** Each question asks all daemons of the log which nodes they hear, and takes 2 to 8 s. */
 const REFRESH_MS = 10_000;
 /** An older answer is not shown, because somebody could act on its `yes`. */
 const HOLDS_MS = 20_000;
