@@ -130,7 +130,7 @@ class OpenShardsTests(NodesCase):
         (self.place / "db-3.broken").write_text("17 300")
         self.wait_for_nodes()
         with ThreadPoolExecutor() as pool:
-            failure = pool.submit(self.trouble, *self.open_shards("db-3"))
+            failure = pool.submit(self.vizctl, *self.open_shards("db-3"), status=1)
             answer = json.loads(self.vizctl(*self.open_shards("db-2", "--json")).stdout)
             self.assertEqual((answer["in_use"], answer["open"]), (IN_USE, IN_USE))
             self.assertEqual(Described(daemon.get("/api/openapi.json")[1]).faults(ref("OpenShards"), answer), [])
@@ -146,7 +146,7 @@ class OpenShardsTests(NodesCase):
                 (f"http://127.0.0.1:{reserved_port()}", "does not answer: "),
             ):
                 self.assertIn(problem, self.trouble("--url", self.url, "open-shards", "1", "--http", url, "--wait=1s"))
-            self.assertIn("db-3 has not opened shards 17 and 300; read its log", failure.result())
+            self.assertIn("db-3 has not opened shards 17 and 300; read its log", failure.result().stderr)
         for name in ("db-2", "db-3"):
             self.assertEqual(sorted(shard for shard, _ in self.reads(name)), IN_USE)
             self.assertLessEqual(max(pending for _, pending in self.reads(name)), READS_AT_ONCE)

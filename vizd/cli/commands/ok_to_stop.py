@@ -1,6 +1,5 @@
 """The command ``ok-to-stop``: whether nodes may be stopped now, as an exit status for a script."""
 
-import asyncio
 import sys
 import time
 from collections.abc import Sequence
@@ -8,19 +7,16 @@ from collections.abc import Sequence
 import click
 
 from vizd.cli.acting import parse_action_duration, print_line
+from vizd.cli.asking import RepeatedQuestion
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.client.errors import DaemonError
 from vizd.messages.stops import OkToStop, StopAnswer
-from vizd.util.printable import escape_unprintable
 
 __all__ = ["ok_to_stop"]
 
 _UNKNOWN = 3
 _EXIT_STATUSES = {"yes": 0, "no": 1}
-_INTERVAL_S = 1.0
-"""The least time from one question to the next. Usually the answer itself takes longer."""
 
 
 @click.command("ok-to-stop")
@@ -42,7 +38,8 @@ def ok_to_stop(options: CommonOptions, nodes: tuple[str, ...], wait: str | None)
 
 
 async def _ask_and_print(options: CommonOptions, nodes: Sequence[str], wait_s: float) -> str:
-    answer = await _wait_for_yes(options, nodes, wait_s)
+    question = RepeatedQuestion(options, lambda api: api.ok_to_stop(nodes), _reason_to_wait)
+    answer = await question.ask(until_s=time.monotonic() + wait_s)
     if options.is_json:
         Output(is_json=True).print_json(answer)
         return answer["answer"]
@@ -58,30 +55,7 @@ def _first_line(answer: StopAnswer) -> str:
     return f"{answer['answer'].upper()}: {answer['reason']}"
 
 
-async def _wait_for_yes(options: CommonOptions, nodes: Sequence[str], wait_s: float) -> OkToStop:
-    """Return the first answer that is yes or final, or else the last one.
-
-    :raises DaemonError: the last question has failed, or another one would fail in the same way.
-    """
-    until_s = time.monotonic() + wait_s
-    printed = ""
-    while True:
-        asked_s = time.monotonic()
-        try:
-            async with options.api() as api:
-                answer = await api.ok_to_stop(nodes)
-        except DaemonError as error:
-            # A daemon that has restarted without its log does not know a node until that has reconnected.
-            # So an unknown name is final only in the first question.
-            may_pass = error.retryable or (printed and error.code == "not_found")
-            if not may_pass or time.monotonic() >= until_s:
-                raise
-            reason = f"UNKNOWN: {error}"
-        else:
-            if answer["answer"] == "yes" or not answer["can_become_yes"] or time.monotonic() >= until_s:
-                return answer
-            reason = " ".join([_first_line(answer), *(advice["text"] for advice in answer["advice"][:1])])
-        if reason != printed:
-            click.echo(escape_unprintable(reason), err=True)
-            printed = reason
-        await asyncio.sleep(asked_s + _INTERVAL_S - time.monotonic())
+def _reason_to_wait(answer: OkToStop) -> str | None:
+    if answer["answer"] == "yes" or not answer["can_become_yes"]:
+        return None
+    return " ".join([_first_line(answer), *(advice["text"] for advice in answer["advice"][:1])])

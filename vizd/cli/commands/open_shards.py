@@ -1,12 +1,12 @@
 """The command ``open-shards``: makes a restarted NoriKV node open the shards that are in use."""
 
-import asyncio
 import time
 from contextlib import aclosing
 
 import click
 
 from vizd.cli.acting import check_texts, parse_action_duration, print_line
+from vizd.cli.asking import RepeatedQuestion
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
@@ -18,8 +18,6 @@ __all__ = ["open_shards"]
 
 REPORT_TIMEOUT_S = 20.0
 """The daemon learns of an open shard within this time. An idle engine reports once in 10 s."""
-_INTERVAL_S = 1.0
-"""The least time from one question to the next. Usually the answer itself takes longer."""
 
 
 @click.command("open-shards")
@@ -60,8 +58,9 @@ async def _open_shards(options: CommonOptions, node: str, node_url: str, until_s
         port = NodePort(node_url)
     except ValueError as error:
         raise ValueError(f"--http: {error}") from None
+    question = RepeatedQuestion(options, lambda api: api.open_shards(node), _reason_to_wait)
     async with aclosing(port):
-        answer = await _ask(options, node, until_s)
+        answer = await _ask(question, until_s)
         health = await port.wait_for_health(until_s)
         # Each read would cost another node 256 MiB of disk, and that node may even belong to another cluster.
         if health.node_id != answer["name"]:
@@ -77,33 +76,23 @@ async def _open_shards(options: CommonOptions, node: str, node_url: str, until_s
                 failure = await port.read_keys(keys_of(unread, health.total_shards).values())
                 read |= unread
                 reported_by_s = time.monotonic() + REPORT_TIMEOUT_S
-            answer = await _ask(options, node, until_s=max(until_s, reported_by_s))
+            answer = await _ask(question, until_s=max(until_s, reported_by_s))
             if answer["open"] is not None and set(answer["in_use"]) <= set(answer["open"]):
                 return answer
             if time.monotonic() >= reported_by_s:
                 raise ValueError(_problem(answer, failure))
 
 
-async def _ask(options: CommonOptions, node: str, until_s: float) -> OpenShards:
-    """Return the first answer without a doubt. Ask again until ``until_s``, also while the daemon restarts."""
-    is_first = True
-    while True:
-        asked_s = time.monotonic()
-        try:
-            async with options.api() as api:
-                answer = await api.open_shards(node)
-        except DaemonError as error:
-            # A daemon that has restarted without its log does not know a node until that has reconnected.
-            may_pass = error.retryable or (not is_first and error.code == "not_found")
-            if not may_pass or time.monotonic() >= until_s:
-                raise
-        else:
-            if answer["doubt"] is None:
-                return answer
-            if time.monotonic() >= until_s:
-                raise DaemonError(f"the shards in use are not known. {answer['doubt']}")
-        is_first = False
-        await asyncio.sleep(asked_s + _INTERVAL_S - time.monotonic())
+def _reason_to_wait(answer: OpenShards) -> str | None:
+    return None if answer["doubt"] is None else f"UNKNOWN: {answer['doubt']}"
+
+
+async def _ask(question: RepeatedQuestion[OpenShards], until_s: float) -> OpenShards:
+    """Return the first answer without a doubt. :raises DaemonError: there is none by ``until_s``."""
+    answer = await question.ask(until_s)
+    if answer["doubt"] is not None:
+        raise DaemonError(f"the shards in use are not known. {answer['doubt']}")
+    return answer
 
 
 def _problem(answer: OpenShards, read_failure: str) -> str:
