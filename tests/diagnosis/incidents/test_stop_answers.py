@@ -24,8 +24,8 @@ from vizd.sim.model import context
 from vizd.sim.scenarios.probes import report_probes_and_counters
 
 CONDITIONS = (
-    "To restart a node of NoriKV, have its repair for catching up, send SIGTERM and not SIGINT, and keep the data"
-    " directory."
+    'To restart a node of NoriKV, have all repairs of "Prepare NoriKV" in the manual, send SIGTERM and not SIGINT, and'
+    " keep the data directory."
 )
 
 
@@ -323,14 +323,15 @@ class StoryTests(SynchronousTestCase):
     STORY = Story(1, nodes=3, faults=(Fault(Kind.HANGING_DISK, 60, {3: 110}),), idle=(Span(180, 181),))
 
     def test_restarts_by_the_recipe_cause_no_outage(self) -> None:
-        outcome, restarts = play_with_restarts(self.STORY)
-        self.assertEqual({restart.node for restart in restarts}, {1, 2, 3})
-        self.assertEqual(list(harmful_restarts(self.STORY, outcome, restarts)), [])
+        played = play_with_restarts(self.STORY)
+        self.assertEqual({restart.node for restart in played.restarts}, {1, 2, 3})
+        self.assertEqual(list(harmful_restarts(self.STORY, played)), [])
+        self.assertEqual(played.last_answer["answer"], "yes")
 
     def test_a_node_that_wakes_up_does_not_stand_in_for_the_replica_that_has_replaced_it(self) -> None:
         story = draw_story(900_089)
-        self.assertEqual(list(harmful_restarts(story, *play_with_restarts(story))), [])
+        self.assertEqual(list(harmful_restarts(story, play_with_restarts(story))), [])
 
     def test_restarts_that_ignore_the_answer_do(self) -> None:
         story = Story(1, nodes=3, faults=(), idle=(Span(20 + DOWN_S, 21 + DOWN_S),))
-        self.assertTrue(list(harmful_restarts(story, *play_with_restarts(story, trusts_answer=False))))
+        self.assertTrue(list(harmful_restarts(story, play_with_restarts(story, trusts_answer=False))))

@@ -177,6 +177,7 @@ class PublishingTests(AskingTests):
         self.assertEqual(self.ask(2)["answer"], "yes")
 
     def test_a_yes_does_not_warn_of_the_silence_of_a_node_that_is_back_from_its_restart(self) -> None:
+        self.cluster.request(BeginSilence(id="2", by="Ben", duration_ms=300_000, nodes=(2,)))
         self.cluster.request(BeginSilence(id="3", by="Ana", duration_ms=300_000, nodes=(3,)))
         self.assertIn("Node 3 is silenced", advice_of(self.ask(2)))
         self.restart(3)

@@ -20,6 +20,8 @@ _UNSEEN_S = 2
 _FIRST_QUESTION_S = 20
 _OWN_TURN_S = DOWN_S + 10
 """A node is skipped if its process has a fault of the story within this time: it can't be stopped twice."""
+LAST_WAIT_S = 120
+"""After the last change of a story, the script waits so long for the ``yes`` about all nodes."""
 
 
 class Restart(NamedTuple):
@@ -27,16 +29,26 @@ class Restart(NamedTuple):
     at_s: float
 
 
-def play_with_restarts(story: Story, *, trusts_answer: bool = True) -> tuple[Outcome, list[Restart]]:
+class Played(NamedTuple):
+    """:ivar last_answer: the one about all nodes after the last change of the story."""
+
+    outcome: Outcome
+    restarts: list[Restart]
+    last_answer: OkToStop
+
+
+def play_with_restarts(story: Story, *, trusts_answer: bool = True) -> Played:
     """:param trusts_answer: ``False``: the operator takes each answer for a yes."""
     player = _RestartingPlayer(story, trusts_answer)
-    return player.play(), player.restarts
+    outcome = player.play()
+    assert player.last_answer is not None
+    return Played(outcome, player.restarts, player.last_answer)
 
 
-def harmful_restarts(story: Story, outcome: Outcome, restarts: list[Restart]) -> Iterator[str]:
+def harmful_restarts(story: Story, played: Played) -> Iterator[str]:
     """Yield a line for each outage that a restart has caused, beyond an election."""
-    for node, at_s in restarts:
-        for stop in outcome.stops:
+    for node, at_s in played.restarts:
+        for stop in played.outcome.stops:
             began_with_it = node in stop.replicas and at_s <= stop.span.from_s <= at_s + _UNSEEN_S
             if not began_with_it or stop.span.length_s <= _ELECTION_S:
                 continue
@@ -56,6 +68,7 @@ class _RestartingPlayer(Player):
     def __init__(self, story: Story, trusts_answer: bool) -> None:
         super().__init__(story, [PAGER])
         self.restarts: list[Restart] = []
+        self.last_answer: OkToStop | None = None
         self._trusts_answer = trusts_answer
         self._turns = cycle(sorted(self.names))
         self._node = next(self._turns)
@@ -70,16 +83,35 @@ class _RestartingPlayer(Player):
 
     def _step(self) -> None:
         super()._step()
-        if not self._is_running or self._now_s > self._story.last_change_s:
+        if not self._is_running or self._has_script_ended:
             return
         self._questions.advance()
         if self._next_question_s is not None and self._now_s >= self._next_question_s:
             self._next_question_s = None
-            self._questions.ask([self._node], self._follow_answer)
+            if self._now_s > self._story.last_change_s:
+                self._questions.ask([], self._note_last_answer)
+            else:
+                self._questions.ask([self._node], self._follow_answer)
+
+    @property
+    def _has_script_ended(self) -> bool:
+        if self.last_answer is None:
+            return False
+        is_final = self.last_answer["answer"] == "yes" or not self.last_answer["can_become_yes"]
+        return is_final or self._now_s > self._story.last_change_s + LAST_WAIT_S
+
+    def _last_due_s(self) -> float:
+        return max(super()._last_due_s(), 0 if self._has_script_ended else self._now_s + 1)
+
+    def _note_last_answer(self, answer: OkToStop) -> None:
+        self.last_answer = answer
+        self._next_question_s = self._now_s
 
     def _follow_answer(self, answer: OkToStop) -> None:
         node, now_s = self._node, self._now_s
         self._next_question_s = now_s
+        if now_s > self._story.last_change_s:
+            return
         if any(span.overlaps(now_s - _UNSEEN_S, now_s + _OWN_TURN_S) for span in self._own_faults(node)):
             self._node = next(self._turns)
         elif answer["answer"] == "yes" or not self._trusts_answer:

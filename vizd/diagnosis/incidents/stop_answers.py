@@ -1,6 +1,7 @@
 """The answers to "May I stop these nodes?": the verdict of ``StopJudge``, the open findings and the silences."""
 
-from collections.abc import Iterator, Mapping, Set
+import re
+from collections.abc import Collection, Iterator, Mapping, Set
 from functools import cached_property
 from typing import cast
 
@@ -9,12 +10,14 @@ from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.incidents.text.advice import action_against
 from vizd.diagnosis.incidents.tracking.problem import Problem
+from vizd.diagnosis.incidents.tracking.restarts import restarts_before
 from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
-from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, UNSETTLED, Obstacle
+from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, SILENCE_AS_STOP_MS, UNSETTLED, Obstacle
 from vizd.diagnosis.verdicts.stops.open_shards import open_anywhere, open_on
 from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks, StatusChecks
 from vizd.diagnosis.verdicts.stops.sample import Sample
 from vizd.diagnosis.verdicts.stops.stop_judge import Blame, Judgement, StopJudge
+from vizd.diagnosis.verdicts.storage.disk_probes import FULL
 from vizd.messages.incidents import Advice
 from vizd.messages.stops import ANSWERS, NodeStopAnswer, OkToStop, OpenShards, StopAnswer
 from vizd.state.silences import Silence
@@ -28,13 +31,19 @@ _LOSS_RULES = ("writes-lost", "flush-unfinished")
 _MAX_OBSTACLES_WITH_ADVICE = 3
 _SILENCE_WARNING = "The whole cluster is silenced, so somebody may be about to stop other nodes: check that first."
 _RESTART_CONDITIONS = (
-    "To restart a node of NoriKV, have its repair for catching up, send SIGTERM and not SIGINT, and keep the data"
-    " directory."
+    'To restart a node of NoriKV, have all repairs of "Prepare NoriKV" in the manual, send SIGTERM and not SIGINT, and'
+    " keep the data directory."
 )
+_FREE_SPACE = "Free disk space on {node} first: with a full disk, NoriKV does not start again."
 _STOP_OF_CAUSE = (
     "If {node} [causes|cause] this, as by a slow link, stopping [it|them] can help: the other replicas have"
     " caught up, and are a majority. If another node causes it, this stop makes it worse."
 )
+_RESTART_AS_CAUSE = (
+    '{node} has restarted, and may cause this, so stop no other node. See "End an election storm" in the manual.'
+)
+_DETAIL = re.compile(r"\{(indexes|stated|silence)\}")
+"""These placeholders are filled in last, because they have names and texts of users, which are no templates."""
 
 
 class StopAnswers:
@@ -144,9 +153,15 @@ class StopAnswers:
         if conflicts:
             shards = {each.shard for each in conflicts if each.shard is not None}
             judgement.blames[Obstacle.CONFLICT] = Blame(shards=shards)
+        if not judgement.blames:
+            self._blame_silenced_nodes(nodes, judgement)
         losses = [problem for problem in self._losses if problem.node in nodes]
         answer = self._refusal(nodes, judgement) if judgement.blames else self._permission(nodes, judgement.unchecked)
-        answer["advice"][:0] = [Advice(text=text) for text in action_against(self._cluster, conflicts + losses)]
+        texts = action_against(self._cluster, conflicts + losses)
+        # Only the stop of the nodes that differ lacks this obstacle. A restart of them would not help.
+        if len(self._judge.nodes_by_stated_voters) > 1 and Obstacle.VOTERS_DIFFER not in judgement.blames:
+            texts.append(f"{self._sentence(Obstacle.VOTERS_DIFFER.reason, Blame())} {Obstacle.VOTERS_DIFFER.advice}")
+        answer["advice"][:0] = [Advice(text=text) for text in texts]
         return answer, judgement.unchecked
 
     def _conflicts_of(self, nodes: Set[int]) -> list[Problem]:
@@ -154,6 +169,23 @@ class StopAnswers:
             return []
         shards = self._judge.shards_of(nodes)
         return [problem for problem in self._conflicts if problem.shard in shards]
+
+    def _blame_silenced_nodes(self, nodes: Set[int], judgement: Judgement) -> None:
+        """Add an obstacle if the stop would not be allowed together with those that new silences announce."""
+        silenced = {node for silence in self._present.silences for node in silence.nodes}
+        # Otherwise two operators who silence before they ask would wait for each other.
+        if nodes <= silenced:
+            return
+        announced = set[int]().union(*map(self._announced_stops, self._present.silences))
+        blame = self._judge.judge_beside(nodes, announced - nodes)
+        if blame.shards:
+            judgement.blames[Obstacle.SILENCED] = blame
+
+    def _announced_stops(self, silence: Silence) -> set[int]:
+        """Return the nodes whose stop a silence counts as."""
+        if self._at_ms - silence.from_ms >= SILENCE_AS_STOP_MS:
+            return set()
+        return {node for node in silence.nodes if not self._checks.has_restarted_since(node, silence.from_ms)}
 
     def _refusal(self, nodes: Set[int], judgement: Judgement) -> StopAnswer:
         blames = judgement.blames
@@ -164,7 +196,7 @@ class StopAnswers:
         answer["can_become_yes"] = first is not Obstacle.TOO_FEW_REPLICAS
         # The daemon can't tell which node holds up such a shard, but the operator may know.
         if blames.keys() <= UNSETTLED and judgement.have_others_proof:
-            of_cause = self._sentence(_STOP_OF_CAUSE, Blame(set(nodes)))
+            of_cause = self._advice_about_cause(nodes, answer["shards"])
             # Elections mostly settle by themselves. An incident may end only with this stop.
             texts = [first.advice, of_cause] if first is Obstacle.ELECTING else [of_cause]
             answer["advice"] = [Advice(text=text) for text in texts]
@@ -178,13 +210,37 @@ class StopAnswers:
         answer["advice"] = [Advice(text=text) for text in dict.fromkeys(texts)]
         return answer
 
+    def _advice_about_cause(self, nodes: Set[int], shards: Collection[int]) -> str:
+        """Return whether the stop of some nodes can help shards that have not settled."""
+        troubled = set(shards)
+        starts_ms = (each.from_ms for each in self._incidents.open_incidents() if not troubled.isdisjoint(each.shards))
+        restarts_ms = restarts_before(self._cluster, shards, min(starts_ms, default=self._at_ms))
+        # In a rolling restart, the earlier nodes have worked before the next one was stopped.
+        last_restarted = max(restarts_ms, key=restarts_ms.__getitem__, default=None)
+        # Such a node can seem to have caught up while a second instance of its replica disturbs the others.
+        if last_restarted is not None and last_restarted not in nodes:
+            return self._sentence(_RESTART_AS_CAUSE, Blame({last_restarted}))
+        return self._sentence(_STOP_OF_CAUSE, Blame(set(nodes)))
+
     def _sentence(self, template: str, blame: Blame) -> str:
         text = template.removesuffix(".").replace("{shards}", shards_text(blame.shards) if blame.shards else "")
         text = text.replace("{members}", str(len(self._cluster.statuses.nodes)))
-        # The indexes come last, because they have the name of a node, which is no template.
-        text, has_indexes, _ = text.partition("{indexes}")
         clause = self._labels.clause(text, blame.nodes)
-        return self._labels.sentence(clause + self._indexes_text(blame) if has_indexes else clause)
+        details = {"indexes": self._indexes_text, "stated": self._stated_text, "silence": self._silence_text}
+        if detail := _DETAIL.search(template):
+            clause = clause.replace(detail[0], details[detail[1]](blame))
+        return self._labels.sentence(clause)
+
+    def _stated_text(self, _: Blame) -> str:
+        stated = sorted(self._judge.nodes_by_stated_voters.items())
+        return "; ".join(self._labels.clause(f"{{node}} [states|state] {number}", nodes) for number, nodes in stated)
+
+    def _silence_text(self, blame: Blame) -> str:
+        """Return the oldest silence that counts as the stop of a blamed node."""
+        silence = next(each for each in self._present.silences if blame.nodes & self._announced_stops(each))
+        owner = f" by {silence.by}" if silence.by else ""
+        reason = f" ({silence.reason})" if silence.reason else ""
+        return f"the silence of {self._labels.text(silence.nodes)}{owner}{reason}"
 
     def _indexes_text(self, blame: Blame) -> str:
         """Return the commit indexes of the replica that lags most."""
@@ -216,6 +272,9 @@ class StopAnswers:
             answer["advice"] = [Advice(text=self._sentence(warning, Blame(silenced)))]
         elif silences:
             answer["advice"] = [Advice(text=_SILENCE_WARNING)]
+        full = {node for node in nodes if self._cluster.shards.disks.probes.state(node) == FULL}
+        if full:
+            answer["advice"].insert(0, Advice(text=self._sentence(_FREE_SPACE, Blame(full))))
         if not have_ended:
             answer["advice"].append(Advice(text=_RESTART_CONDITIONS))
         return answer

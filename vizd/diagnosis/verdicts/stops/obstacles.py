@@ -6,19 +6,22 @@ from typing import NamedTuple
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.shards.moves import GIVEN_UP_MS
 
-__all__ = ["CLOSED_SHARD", "DOUBTS", "FAULTS", "OPEN_SHARDS", "UNSETTLED", "Obstacle"]
+__all__ = ["CLOSED_SHARD", "DOUBTS", "FAULTS", "OPEN_SHARDS", "SILENCE_AS_STOP_MS", "UNSETTLED", "Obstacle"]
 
 
 class _Texts(NamedTuple):
     """``{node}`` and ``{shards}`` stand for what the obstacle is about. ``[is|are]`` follows the nodes.
 
     ``{members}`` is the number of members, and ``{indexes}`` has the commit indexes of one replica and its leader.
+    ``{stated}`` has the numbers of voters that the members state, and ``{silence}`` is a silence with its owner.
     """
 
     reason: str
     advice: str = ""
 
 
+SILENCE_AS_STOP_MS = 600_000
+"""An operator silences a node just before its stop. An older silence, as for a whole night, does not say when."""
 OPEN_SHARDS = 'Run "vizctl open-shards" for {node}: NoriKV opens a shard only at its first request.'
 _WAIT = "Ask again in 10 s."
 _WRITE = "Wait. If no client writes to {shards}, write a key to show that the replicas work together."
@@ -33,6 +36,10 @@ class Obstacle(_Texts, Enum):
         " nodes must publish, or be in --watch.",
     )
     CONFLICT = "the replicas of {shards} may have different data, which a restart can overwrite", ""
+    VOTERS_DIFFER = (
+        "the members state different numbers of voters: {stated}",
+        'If you have added a node, stop it, and run "vizctl forget" for it. See "Add a node" in the manual.',
+    )
 
     # Another replica does not work.
     ENDED = "{node} [is|are] down, and [has|have] replicas of {shards}", "Start {node} first."
@@ -61,8 +68,7 @@ class Obstacle(_Texts, Enum):
     NEVER_OPENED = "{node} [votes|vote] in {shards}, but [has|have] no open [replica|replicas]", OPEN_SHARDS
     INDEX_BEHIND = (
         "{node} [has|have] not caught up with {shards}: {indexes}",
-        'Wait. If that index does not rise, NoriKV may lack its repair for catching up: see "Prepare NoriKV" in the'
-        " manual.",
+        'Wait. If that index does not rise, NoriKV may lack a repair: see "Prepare NoriKV" in the manual.',
     )
     BEHIND = "{node} [has|have] not caught up with {shards}", _WRITE
     UNPROVEN = "{node} [has|have] restarted, and [is|are] not yet seen to work with the other nodes", _WRITE
@@ -76,6 +82,13 @@ class Obstacle(_Texts, Enum):
     AT_RISK = "the writes of {shards} have stopped, or are at risk", "Resolve the open incident first."
     ELECTING = "the elections of {shards} have not settled", _WAIT
     UNSTEADY = "{node} [has|have] worked on {shards} for less than 10 s", _WAIT
+
+    # Somebody else may be about to stop a node.
+    SILENCED = (
+        "{silence} counts as a stop, so no further replica of {shards} may be stopped",
+        "Wait until {node} [has|have] restarted, and [works|work] again. If no stop is planned, ask the owner to end"
+        f" the silence. It counts as a stop for its first {duration_text(SILENCE_AS_STOP_MS)}.",
+    )
 
     # The daemon can't tell.
     JUST_STARTED = "the daemon has had data of the nodes for too short a time", _WAIT

@@ -122,11 +122,14 @@ class StatusChecks:
         """The members of which no replica would work."""
         return {node for node in self._cluster.statuses.nodes if self.node_obstacle(node) not in _OF_RUNNING_NODE}
 
+    def has_restarted_since(self, node: int, from_ms: int) -> bool:
+        """Return whether a node has got a new process since an instant."""
+        member = self._cluster.members.get(node)
+        return member is not None and member.is_restart and member.process_ms >= from_ms
+
     def is_back_since(self, node: int, from_ms: int) -> bool:
         """Return whether a node has restarted since an instant, and works again."""
-        member = self._cluster.members.get(node)
-        has_restarted = member is not None and member.is_restart and member.process_ms >= from_ms
-        return has_restarted and self.node_obstacle(node) is None
+        return self.has_restarted_since(node, from_ms) and self.node_obstacle(node) is None
 
     def is_moving(self, number: int, size: int) -> bool:
         """Return whether a replica of a shard moves, and the new one is not open yet."""

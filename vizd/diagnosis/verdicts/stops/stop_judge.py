@@ -191,6 +191,10 @@ class StopJudge:
         blames = judgement.blames
         if self.have_ended(nodes):
             return judgement
+        if sum(not stating <= nodes for stating in self.nodes_by_stated_voters.values()) > 1:
+            # The daemon takes the largest number. Any other obstacle, and its advice, may follow from that mistake.
+            blames[Obstacle.VOTERS_DIFFER] = Blame(shards=self.shards_of(nodes))
+            return judgement
         if self.has_just_started or not self._cluster.statuses.shards:
             blames[Obstacle.JUST_STARTED if self.has_just_started else Obstacle.NO_SHARDS] = Blame()
             return judgement
@@ -214,6 +218,30 @@ class StopJudge:
                 judgement.unchecked.update(shards)
                 judgement.have_others_proof &= unchecked <= self._with_proof
         return judgement
+
+    def judge_beside(self, nodes: Set[int], others: Set[int]) -> Blame:
+        """Return the shards of some members that do not allow their stop if others stop too, and which of these matter.
+
+        Call it only if ``judge`` allows the stop of ``nodes`` alone.
+        """
+        blame = Blame()
+        if self.have_ended(nodes):
+            return blame
+        for state in self._states_of(nodes):
+            stopped_voters = others & set(state.voters.nodes)
+            if stopped_voters and any(self._judge_shard(state, nodes | others)):
+                blame.nodes.update(stopped_voters)
+                blame.shards.update(self._shards_by_state[state])
+        return blame
+
+    @cached_property
+    def nodes_by_stated_voters(self) -> dict[int, set[int]]:
+        """The members that state a number of voters, by that number. An added node of NoriKV states a higher one."""
+        nodes_by_voters = defaultdict[int, set[int]](set)
+        for node, member in self._cluster.members.evidence.items():
+            if member.voters:
+                nodes_by_voters[member.voters].add(node)
+        return nodes_by_voters
 
     @cached_property
     def has_just_started(self) -> bool:
@@ -255,7 +283,9 @@ class StopJudge:
         faulty = {node for node, obstacle in state.obstacles if obstacle in FAULTS}
         if state.is_moving and not stopped_voters <= faulty:
             yield Obstacle.MOVING, frozenset()
-        if state.unsettled is not None and faulty.isdisjoint(stopped):
+        # So can the nodes that state another number of voters. Only their stop gets this far.
+        has_cause = not faulty.isdisjoint(stopped) or len(self.nodes_by_stated_voters) > 1
+        if state.unsettled is not None and not has_cause:
             yield state.unsettled, frozenset()
 
         # The others may have to elect a leader among themselves. Reports by an isolated node change no verdict.
