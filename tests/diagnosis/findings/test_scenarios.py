@@ -25,6 +25,7 @@ MAX_SECONDS = 300
 OPTIONAL_RULES = [
     *(
         "writes-lost",
+        "writes-missed",
         "disk-hanging",
         "disk-full",
         "disk-failing",

@@ -267,6 +267,7 @@ STORIES = {
         tick_ms=250,
     ),
     "flush-unfinished": Story(rate=50, tick_ms=500),
+    "writes-missed": Story(680, rate=20, tick_ms=1_000),
     "compaction-unfinished": Story(
         700,
         _compaction_that_hangs,

@@ -111,6 +111,7 @@ const BY_CAUSE = {
   "disk-failing": "probe",
   "writes-overdue": "engineWrites",
   "writes-lost": "engineWrites",
+  "writes-missed": "engineWrites",
   "write-pressure": "pressure",
   "stall-without-compaction": "pressure",
   "writes-failing": "writes",

@@ -13,6 +13,7 @@ export const SYMBOLS = {
   "cutover-without-snapshot": "noleader",
   "flush-unfinished": "noleader",
   "writes-lost": "noleader",
+  "writes-missed": "noleader",
   "node-dead": "dead",
   "node-suspected": "suspect",
   "swim-flapping": "suspect",

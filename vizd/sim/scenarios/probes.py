@@ -21,6 +21,10 @@ _GIB = 1 << 30
 _NO_SPACE = "No space left on device"
 _USUAL_MS = 2
 """The duration of a probe or an fsync on a normal disk."""
+_KEPT_ENTRIES = 1_000
+"""A leader of NoriKV keeps so many Raft entries."""
+_WRITES_PER_S = 100
+_COUNTED_BEFORE_S = 15
 
 
 def _success(free_gib: int = 60, slowness: float = 1) -> LsmEvt:
@@ -51,12 +55,19 @@ def report_probes_and_counters(cluster: ScenarioCluster) -> None:
         for node in group.replicas:
             engine = cluster.engines[node, group.shard]
             is_in_majority = node in group.majority
-            if is_in_majority and engine.has_missed_writes:
+            if not is_in_majority:
+                engine.missed_writes += writes
+            elif engine.missed_writes:
                 # It catches up, even if the clients have stopped since.
                 cluster.context.report(node, VizEvent.FromString(engine.encode_fsync(_USUAL_MS)))
-            engine.has_missed_writes = not is_in_majority and (engine.has_missed_writes or writes > 0)
+                _report_applied(cluster, node, group.shard, engine.missed_writes)
+                engine.missed_writes = 0
             if node not in stopped_nodes:
                 _report_counters(cluster, group, engine, writes if is_in_majority else 0)
+
+
+def _report_applied(cluster: ScenarioCluster, node: int, shard: int, writes: int) -> None:
+    _report(cluster, node, LsmEvt(operations=LsmEvt.Operations(writes_begun=writes, writes_ended=writes)), shard)
 
 
 def _probe_result(cluster: ScenarioCluster, node: int) -> LsmEvt:
@@ -141,6 +152,24 @@ def _skip_write(cluster: ScenarioCluster) -> None:
     after(6_000, lambda: report(LsmEvt(operations=LsmEvt.Operations(writes_begun=1, writes_ended=1))))
 
 
+def _miss_writes(cluster: ScenarioCluster) -> None:
+    """Let two shards of one node count their writes for a minute. One would not do: a move can explain its counts."""
+    absent = cluster.random_engine().node
+    groups = [group for group in cluster.groups if absent in group.replicas][:2]
+
+    def count(second: int) -> None:
+        absent_s = second - _COUNTED_BEFORE_S
+        for group in groups:
+            for node in group.replicas:
+                if node != absent or not 0 <= absent_s <= _FAULT_S:
+                    _report_applied(cluster, node, group.shard, _WRITES_PER_S)
+                elif absent_s == _FAULT_S:
+                    _report_applied(cluster, node, group.shard, _KEPT_ENTRIES)
+
+    for second in range(60):
+        cluster.context.scheduler.after(second * 1_000, partial(count, second))
+
+
 SCENARIOS: Mapping[str, Scenario] = {
     "hung-probe": _disk_fault(
         f"the disk of one node hangs for {_FAULT_TEXT}",
@@ -175,6 +204,16 @@ SCENARIOS: Mapping[str, Scenario] = {
         first_ms=_FIRST_FAULT_MS,
         every_ms=10 * MINUTE_MS,
         findings=("writes-lost",),
+        needs_planned_nodes=True,
+    ),
+    "missed-writes": repeated_fault(
+        _miss_writes,
+        f"two shards count their writes; after {_COUNTED_BEFORE_S} s one node applies none for {_FAULT_TEXT}, and then "
+        f"only the last {_KEPT_ENTRIES:,} of those that it has missed",
+        first_ms=_FIRST_FAULT_MS,
+        every_ms=15 * MINUTE_MS,
+        findings=("writes-missed",),
+        min_nodes=3,
         needs_planned_nodes=True,
     ),
     "overdue-write": repeated_fault(

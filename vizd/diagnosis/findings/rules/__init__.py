@@ -18,6 +18,7 @@ MODULES = (
     "cutover",
     "flush",
     "lost_writes",
+    "missed_writes",
     "membership",
     "start_failing",
     "two_processes",
