@@ -162,3 +162,42 @@ class FullDiskTests(AdviceTests):
         self.assertEqual(answer["answer"], "yes")
         self.assertRegex(answer["reason"], "^The other replicas work")
         self.assertIn("Free disk space on node 3 first", advice_of(answer))
+
+
+class MissedWritesTests(AdviceTests):
+    def setUp(self) -> None:
+        """Node 3 is down for 1,500 writes, and gets 1,000 of them."""
+        self.start(nodes=3, shards=1)
+        self.cluster.kill(3)
+        for _ in range(30):
+            self.count(50, 1, 2)
+        self.cluster.start(3)
+        self.cluster.open_shards(3)
+        self.cluster.report("Alive", [3], by=self.cluster.nodes)
+        self.count(1_000, 3)
+        self.cluster.wait(30)
+
+    def count(self, writes: int, *nodes: int) -> None:
+        counts = {"writes_begun": writes, "writes_ended": writes}
+        self.cluster.send(*(self.cluster.event("Lsm.Operations", n, owner=0, node=n, **counts) for n in nodes))
+        self.cluster.wait(0.95)
+
+    def test_until_the_replica_is_in_step_the_answer_is_unknown_and_advises_a_write(self) -> None:
+        self.assertEqual(self.each(), ["unknown", "unknown", "yes"])
+        self.assertRegex(self.ask(2)["reason"], "^Node 3 has applied fewer writes of shard 0 than the other replicas")
+        self.assertIn("write a key", advice_of(self.ask(2)))
+
+    def test_one_that_catches_up_blocks_nothing(self) -> None:
+        self.count(500, 3)
+        self.work(15)
+        self.assertEqual(self.each(), ["yes"] * 3)
+
+    def test_the_finding_ends_a_script_and_no_yes_comes_before_it(self) -> None:
+        for _ in range(30):
+            self.work(1)
+            self.assertNotEqual(self.ask(2)["answer"], "yes")
+        self.assertEqual(self.each(), ["no", "no", "yes"])
+        for answer in (self.ask(2), answers_of(self.cluster).about_each):
+            self.assertEqual((answer["can_become_yes"], answer["shards"]), (False, [0]))
+            self.assertRegex(answer["reason"], "^Node 3 has missed writes of shard 0")
+            self.assertIn("Stop no other node", advice_of(answer))

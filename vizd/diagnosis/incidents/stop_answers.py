@@ -6,13 +6,14 @@ from functools import cached_property
 from typing import cast
 
 from vizd.diagnosis.findings.fold import Insight
+from vizd.diagnosis.findings.rules.missed_writes import Replica, short_replicas
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.incidents.text.advice import action_against
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.restarts import restarts_before
 from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
-from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, SILENCE_AS_STOP_MS, UNSETTLED, Obstacle
+from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, FINAL, SILENCE_AS_STOP_MS, UNSETTLED, Obstacle
 from vizd.diagnosis.verdicts.stops.open_shards import open_anywhere, open_on
 from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks, StatusChecks
 from vizd.diagnosis.verdicts.stops.sample import Sample
@@ -26,8 +27,10 @@ __all__ = ["StopAnswers"]
 
 _CONFLICT_RULES = ("two-leaders", "term-back")
 """The data of their shards is to be copied before a node restarts."""
-_LOSS_RULES = ("writes-lost", "flush-unfinished")
-"""They block no restart, which can even restore the writes. But their advice says what to do before it."""
+_MISSED_RULE = "writes-missed"
+"""It blocks the stop of the other replicas."""
+_LOSS_RULES = ("writes-lost", "flush-unfinished", _MISSED_RULE)
+"""They block no restart of their own node, which can even restore the writes. Their advice says what to do first."""
 _MAX_OBSTACLES_WITH_ADVICE = 3
 _SILENCE_WARNING = "The whole cluster is silenced, so somebody may be about to stop other nodes: check that first."
 _RESTART_CONDITIONS = (
@@ -67,6 +70,12 @@ class StopAnswers:
         problems = list(map(Problem.of_finding, insight.open_findings()))
         self._conflicts = [problem for problem in problems if problem.rule in _CONFLICT_RULES]
         self._losses = [problem for problem in problems if problem.rule in _LOSS_RULES]
+        self._missed = {
+            (problem.node, problem.shard): problem
+            for problem in problems
+            if problem.rule == _MISSED_RULE and problem.node is not None and problem.shard is not None
+        }
+        self._short_replicas = set() if cluster.is_rewound else short_replicas(insight.rules)
         checks: StatusChecks = EvidenceChecks(cluster, sample)
         if cluster.is_rewound:
             of_storage = [problem for problem in problems if problem.stops_replicas]
@@ -153,9 +162,15 @@ class StopAnswers:
         if conflicts:
             shards = {each.shard for each in conflicts if each.shard is not None}
             judgement.blames[Obstacle.CONFLICT] = Blame(shards=shards)
+        missed = self._in_the_way(self._missed.keys(), nodes)
+        short = self._in_the_way(self._short_replicas, nodes)
+        for obstacle, replicas in ((Obstacle.MISSED_WRITES, missed), (Obstacle.FEWER_WRITES, short)):
+            if replicas:
+                judgement.blames[obstacle] = Blame({node for node, _ in replicas}, {shard for _, shard in replicas})
         if not judgement.blames:
             self._blame_silenced_nodes(nodes, judgement)
         losses = [problem for problem in self._losses if problem.node in nodes]
+        losses += [self._missed[node, shard] for node, shard in sorted(missed) if node not in nodes]
         answer = self._refusal(nodes, judgement) if judgement.blames else self._permission(nodes, judgement.unchecked)
         texts = action_against(self._cluster, conflicts + losses)
         # Only the stop of the nodes that differ lacks this obstacle. A restart of them would not help.
@@ -169,6 +184,18 @@ class StopAnswers:
             return []
         shards = self._judge.shards_of(nodes)
         return [problem for problem in self._conflicts if problem.shard in shards]
+
+    def _in_the_way(self, replicas: Set[Replica], nodes: Set[int]) -> set[Replica]:
+        """Return those of some replicas that lack writes whose shard would lose another replica with these nodes."""
+        if not replicas or self._judge.have_ended(nodes):
+            return set()
+        shards_by_node = {node: self._judge.shards_of({node}) for node in nodes}
+        # The stop of only the node that lacks them takes no write away, and is how it gets mended.
+        return {
+            (lacking, shard)
+            for lacking, shard in replicas
+            if any(node != lacking and shard in shards for node, shards in shards_by_node.items())
+        }
 
     def _blame_silenced_nodes(self, nodes: Set[int], judgement: Judgement) -> None:
         """Add an obstacle if the stop would not be allowed together with those that new silences announce."""
@@ -193,7 +220,7 @@ class StopAnswers:
         first = obstacles[0]
         answer = _plain("unknown" if first in DOUBTS else "no", self._sentence(first.reason, blames[first]))
         answer["shards"] = sorted(set().union(*(blame.shards for blame in blames.values())))
-        answer["can_become_yes"] = first is not Obstacle.TOO_FEW_REPLICAS
+        answer["can_become_yes"] = first not in FINAL
         # The daemon can't tell which node holds up such a shard, but the operator may know.
         if blames.keys() <= UNSETTLED and judgement.have_others_proof:
             of_cause = self._advice_about_cause(nodes, answer["shards"])

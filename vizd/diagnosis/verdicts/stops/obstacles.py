@@ -6,7 +6,7 @@ from typing import NamedTuple
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.shards.moves import GIVEN_UP_MS
 
-__all__ = ["CLOSED_SHARD", "DOUBTS", "FAULTS", "OPEN_SHARDS", "SILENCE_AS_STOP_MS", "UNSETTLED", "Obstacle"]
+__all__ = ["CLOSED_SHARD", "DOUBTS", "FAULTS", "FINAL", "OPEN_SHARDS", "SILENCE_AS_STOP_MS", "UNSETTLED", "Obstacle"]
 
 
 class _Texts(NamedTuple):
@@ -35,6 +35,7 @@ class Obstacle(_Texts, Enum):
         "Stop fewer nodes at once. A shard with one or two replicas needs all of them. If it has further ones, their"
         " nodes must publish, or be in --watch.",
     )
+    MISSED_WRITES = "{node} [has|have] missed writes of {shards}, which only the other replicas have", ""
     CONFLICT = "the replicas of {shards} may have different data, which a restart can overwrite", ""
     VOTERS_DIFFER = (
         "the members state different numbers of voters: {stated}",
@@ -95,6 +96,10 @@ class Obstacle(_Texts, Enum):
     OVERLOADED = "the daemon is overloaded, so the events of {node} may be old", _WAIT
     RECONNECTING = "{node} [has|have] not reconnected to the daemon yet", _WAIT
     JUST_CONNECTED = "{node} [has|have] only just connected, and may not have reported all [its|their] shards", _WAIT
+    FEWER_WRITES = (
+        "{node} [has|have] applied fewer writes of {shards} than the other replicas, and may have missed the rest",
+        "Wait. If no client writes to {shards}, write a key to show whether the replicas are in step.",
+    )
     NOTHING_STORED = (
         "{node} [has|have] stored no write of {shards} since [its|their] start, so [it|they] may lack the earlier ones",
         "Write a key to each of these shards, and ask again.",
@@ -127,5 +132,7 @@ CLOSED_SHARD = frozenset({Obstacle.UNOPENED, Obstacle.NEVER_OPENED})
 """A voter with one of these runs, and has the shard closed."""
 UNSETTLED = frozenset({Obstacle.AT_RISK, Obstacle.ELECTING})
 """These say that a shard has trouble, and not which node causes it."""
+FINAL = frozenset({Obstacle.TOO_FEW_REPLICAS, Obstacle.MISSED_WRITES})
+"""With one of these, a script must not wait for a ``yes``. The finding about missed writes ends, and the loss stays."""
 DOUBTS = frozenset(_ORDER[_ORDER.index(Obstacle.JUST_STARTED) :])
 """With only these, the answer is ``unknown``."""
