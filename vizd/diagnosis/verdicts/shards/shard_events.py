@@ -12,7 +12,7 @@ from typing import NamedTuple
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.shards.commit_indexes import with_index
+from vizd.diagnosis.verdicts.shards.commit_indexes import risen_after_ms, with_index
 from vizd.diagnosis.verdicts.shards.leaders import Election, read_claim, read_election
 from vizd.diagnosis.verdicts.shards.moves import Step, after_step
 from vizd.diagnosis.verdicts.shards.new_writes import may_be_refuted
@@ -294,6 +294,8 @@ class ShardEvents:
             if has_risen:
                 self._process_commit(number, shard, event.node, self._time.now_ms)
                 note_working(shard, event.node, event_time_ms(event, self._members, self._time.now_ms))
+            if self._members.reports:
+                self._note_watched_contact(shard)
         elif event.kind in ("Leads", "Follows"):
             self._process_claim(number, shard, event)
 
@@ -301,6 +303,25 @@ class ShardEvents:
         replica = self._open_replica(number, shard, event.node)
         if replica is not None:
             replica.commit_indexes = with_index(replica.commit_indexes, event.data["commit_index"], self._time.now_ms)
+
+    def _note_watched_contact(self, shard: Shard) -> None:
+        """Process that the replicas whose commit indexes rise with their leader's reach each other."""
+        replicas = shard.group.replicas.items()
+        advanced_ms = {node: at_ms for node, replica in replicas if (at_ms := self._advanced_after_ms(node, replica))}
+        if shard.leadership.winner in advanced_ms and len(advanced_ms) > 1:
+            self._members.overrule_reports(advanced_ms.keys(), before_ms=min(advanced_ms.values()))
+
+    def _advanced_after_ms(self, node: int, replica: ReplicaEvidence) -> int:
+        """Return a time after which a replica has got a write, if it has just reported one; else 0."""
+        now_ms = self._time.now_ms
+        member = self._members.get(node)
+        if member is None:
+            return 0
+        if member.is_watched:
+            polled_since_ms = member.stream_observed_from_ms(self._time)
+            return risen_after_ms(replica.commit_indexes, now_ms, polled_since_ms=polled_since_ms)
+        # Some nodes of a cluster can publish while the others are watched.
+        return replica.applied_ms - _TOGETHER_MS if now_ms - replica.applied_ms <= _TOGETHER_MS else 0
 
     def _process_claim(self, number: int, shard: Shard, event: Event) -> None:
         claim = read_claim(event, self._members, self._time.now_ms)
