@@ -10,6 +10,7 @@ from collections.abc import Iterable
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.folds.windows import mark
 from tests.support.sim.recordings import played
@@ -26,6 +27,54 @@ from vizd.util.time_units import DAY_MS
 
 def texts(cluster: ScriptedCluster) -> list[str]:
     return [each.text for each in cluster.one().advice]
+
+
+class FullDiskTests(SynchronousTestCase):
+    FREE_SPACE = "Free disk space on node 2 first: with a full disk, NoriKV does not start again."
+
+    def setUp(self) -> None:
+        self.cluster = NotifiedCluster()
+        self.probe(6, "DiskProbeFailed", full=True)
+
+    def probe(self, seconds: int, kind: str, **fields: object) -> None:
+        for _ in range(seconds):
+            self.cluster.send(self.cluster.event(f"Lsm.{kind}", 2, node=2, **fields))
+            self.cluster.wait(0.95)
+
+    def die(self) -> None:
+        self.cluster.kill(2)
+        self.cluster.replace_leader(2, 1, 3)
+        self.cluster.write(20, 1, 3)
+
+    def first_advice(self) -> str:
+        return self.cluster.all_incidents()[-1].advice[0].text
+
+    def test_the_pager_is_told_to_free_space_before_the_start(self) -> None:
+        self.cluster.close(2)
+        self.cluster.start(2)
+        self.die()
+        self.assertIn(f"What to do: {self.FREE_SPACE} Start node 2.", self.cluster.received[-1][1].body)
+
+    def test_a_node_that_its_supervisor_starts_again_and_again_needs_space_too(self) -> None:
+        self.die()
+        for _ in range(6):
+            self.cluster.start(2)
+            self.cluster.close(2)
+            self.cluster.write(5, 1, 3)
+        self.assertIn("restart-loop", self.cluster.rules())
+        self.assertEqual(self.first_advice(), self.FREE_SPACE)
+
+    def test_a_probe_that_works_again_ends_that_advice(self) -> None:
+        self.probe(1, "DiskProbe")
+        self.die()
+        self.assertEqual(self.first_advice(), "Start node 2.")
+
+    def test_so_do_the_writes_of_a_process_without_a_probe(self) -> None:
+        self.die()
+        self.cluster.revive(2)
+        self.cluster.apply(5, 1, 2, 3)
+        self.die()
+        self.assertEqual(self.first_advice(), "Start node 2.")
 
 
 class NodeTests(ScriptedTests):

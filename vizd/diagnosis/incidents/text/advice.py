@@ -11,6 +11,7 @@ from vizd.diagnosis.findings.rule import Guidance, Rule
 from vizd.diagnosis.incidents.incident import Advice
 from vizd.diagnosis.incidents.text.node_advice import (
     LostMajorities,
+    free_space_texts,
     logs_text,
     node_actions,
     node_checks,
@@ -66,7 +67,7 @@ def present_advice(
     :param disputed: the nodes whose reports about each other keep changing.
     """
     # Nobody has to start a node that is in a restart loop: its supervisor does.
-    looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
+    looping_nodes = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
     # Swim misses a displaced node. The advice for that would name the process that has its number.
     displacements = [problem for problem in lasting if problem.traits.is_displacement]
     explained_nodes = looping_nodes | nodes_of(displacements)
@@ -82,6 +83,7 @@ def present_advice(
     actions = [
         *_ending_actions(cluster, outages),
         *([_dispute_advice(cluster, unclear)] if gossip else []),
+        *map(Advice, free_space_texts(cluster, looping_nodes)),
         *node_actions(cluster, missed, sides, lost),
         *_shard_actions(cluster, outages, explained_nodes),
         *_progress_checks(cluster, outages, restarted),
@@ -308,7 +310,7 @@ def _progress_checks(cluster: Cluster, statuses: Sequence[ShardStatus], restarte
         yield Advice(f"Check the CPU load of the replicas, and the network between them. {_SEE_TROUBLESHOOTING}")
 
 
-def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus], failed: Set[int | None]) -> Iterator[Advice]:
+def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus], failed: Set[int]) -> Iterator[Advice]:
     """Yield what to do about shards whose nodes are up, if their verdicts show the cause.
 
     :param failed: the nodes that have other advice.

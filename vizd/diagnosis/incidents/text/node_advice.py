@@ -5,7 +5,7 @@ subject and for several.
 """
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from typing import NamedTuple
 
 from vizd.diagnosis.incidents.incident import Advice
@@ -23,6 +23,7 @@ from vizd.eventlog.marks import CLOSED, SILENT
 
 __all__ = [
     "LostMajorities",
+    "free_space_texts",
     "logs_text",
     "lost_majorities",
     "may_be_locked_out",
@@ -115,7 +116,8 @@ def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lo
     if may_be_locked_out(cluster, absences):
         yield Advice(_token_text(cluster, absences))
     if needed:
-        yield Advice(_start_text(cluster, needed, lost))
+        # A notification has only the first item, so both steps are in one.
+        yield Advice(" ".join([*free_space_texts(cluster, needed), _start_text(cluster, needed, lost)]))
     # The other nodes may be running. Several kinds of absence share a rule, which gives its advice once.
     for rule in dict.fromkeys(_RULES_BY_KIND.values()):
         nodes = {absence.node for absence in absences if absence.kind in rule.traits.absence_kinds} - ended - unwatched
@@ -147,6 +149,14 @@ def _network_text(sides: Sides, labels: Labels) -> str:
         f"Check the network from {smallest} to {joined(others)}, in both directions."
         " The nodes on each side still send data to the daemon."
     )
+
+
+def free_space_texts(cluster: Cluster, nodes: Set[int]) -> Iterator[str]:
+    """Yield what has to precede the start of some nodes, if the disk of one was full."""
+    full = {node for node in nodes if node in cluster.members and cluster.members[node].had_full_disk}
+    if full:
+        template = "Free disk space on {node} first: with a full disk, NoriKV does not start again."
+        yield cluster.members.labels.clause(template, full)
 
 
 def _start_text(cluster: Cluster, nodes: set[int], lost: LostMajorities) -> str:

@@ -120,6 +120,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar reports_engines: this or an earlier process has published the regular report of an open engine.
     :ivar has_listed_shards: its process would have reported each shard that it has open.
     :ivar voters: the number of voters of its shards, as its process has stated it; 0 if it has not.
+    :ivar had_full_disk: the last probe of this or an earlier process has found its disk full. NoriKV then can't start.
 
     What watchers report about it:
 
@@ -172,6 +173,7 @@ class Member(msgspec.Struct, array_like=True):
     gap_from_ms: int = 0
     voters: int = 0
     first_swim_ms: int = NEVER_MS
+    had_full_disk: bool = False
 
     @property
     def is_watched(self) -> bool:

@@ -112,6 +112,7 @@ class StreamMarks:
             address=before.address,
             reports_swim=before.reports_swim,
             reports_engines=before.reports_engines,
+            had_full_disk=before.had_full_disk,
             twins_ms=before.twins_ms,
             # A reporter that is forgotten can never withdraw its confirmation.
             confirmed_ms={reporter: at_ms for reporter, at_ms in before.confirmed_ms.items() if reporter in members},

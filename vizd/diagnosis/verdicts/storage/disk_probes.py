@@ -106,6 +106,7 @@ class DiskProbes:
         if state is None or node not in self._members:
             return
         now_ms = self._time.now_ms
+        self._members[node].had_full_disk = state == FULL
         if before is not None and before.state == state:
             since_ms = before.since_ms
             error = event.data.get("error", before.error)
@@ -130,6 +131,9 @@ class DiskProbes:
     def process_write(self, node: int) -> None:
         """Process an fsync or an applied write of a node."""
         probe = self.evidence.get(node)
+        # A process without a probe has no other way to show that its disk has space again.
+        if probe is None and node in self._members:
+            self._members[node].had_full_disk = False
         if probe and probe.state in (FAILING, UNUSABLE) and self._time.now_ms - probe.since_ms >= _IN_FLIGHT_MS:
             self.evidence[node] = replace(probe, has_writes=True)
 
