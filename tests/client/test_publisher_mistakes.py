@@ -1,9 +1,12 @@
-"""The warnings of a ``Publisher`` whose methods are called in an order that loses events."""
+"""A ``Publisher`` that gets invalid events, or whose methods are called in an order that loses events."""
 
 from tests.support.events.protobuf import alive
 from tests.support.grpc.scripted_peer import PATIENCE_S, QUICK, PeerTestCase
+from tests.support.processes.daemon import Daemon
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
+from vizd.events.catalogue import EventClass
+from vizd.wire.vizd_pb2 import VizEvent
 
 
 class OrderOfCallsTests(PeerTestCase):
@@ -49,3 +52,23 @@ class OrderOfCallsTests(PeerTestCase):
             self.node.start()
             self.node.start()
             self.assertTrue(self.node.close(PATIENCE_S))
+
+
+class InvalidEventTests(PeerTestCase):
+    def test_an_event_that_no_daemon_can_store_is_rejected_and_the_others_arrive(self) -> None:
+        daemon = Daemon()
+        self.addCleanup(daemon.kill)
+        node = Publisher(f"127.0.0.1:{daemon.grpc_port}", 1, "node-1")
+        self.addCleanup(node.close, 0)
+        unknown_kind = VizEvent(swim={"node": 1, "kind": 99})
+        unknown_reason = VizEvent(lsm={"node": 1, "flush_triggered": {"reason": 99}})
+        whole = alive(1).SerializeToString()
+        encoded = [whole, whole[:-1], unknown_kind.SerializeToString(), whole]
+        with self.assertLogs("vizd.client", "WARNING"):
+            node.emit_encoded((each, EventClass.TRANSITION) for each in encoded)
+            node.emit(unknown_kind)
+            node.emit_all([unknown_reason, alive(2)])
+            node.start()
+            self.assertTrue(node.flush(PATIENCE_S))
+        self.assertEqual((node.close(PATIENCE_S), node.stats.rejected, node.stats.streams), (False, 4, 1))
+        self.assertEqual(daemon.get("/api/stats")[1]["total_events_received"], 3)

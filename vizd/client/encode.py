@@ -9,13 +9,18 @@ its length, both as varints.
 
 from collections.abc import Iterable
 
-from vizd.events.catalogue import EventClass
-from vizd.events.proto_kinds import kind_of
-from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
+from google.protobuf.message import DecodeError
+
+from vizd.events.catalogue import KINDS, EventClass, Kind
+from vizd.events.proto_kinds import KIND_FINDERS, kind_of, missing_event_error
+from vizd.events.to_json import UnknownEvent
+from vizd.wire.vizd_pb2 import Events, FlushReason, Hello, PublishRequest, VizEvent
 
 __all__ = [
     "EMPTY_EVENT",
     "ENVELOPE_BYTES",
+    "entry_of",
+    "entry_of_encoded",
     "event_class_of",
     "events_message",
     "framed",
@@ -57,12 +62,13 @@ _EVENT_PREFIXES = [_EVENT_TAG + _varint(size) for size in range(_SMALL_EVENT_BYT
 def event_class_of(event: VizEvent) -> EventClass:
     """Return the class of ``event``, which determines how early it is dropped when the buffer is full.
 
-    An event without a known kind counts as a log event: it is sent, and the daemon decides whether it is valid.
+    An event without a known kind counts as a log event.
     """
-    kind = kind_of(event)
-    if kind is None:
-        return EventClass.LOG
-    return kind.event_class
+    return _class_of(kind_of(event))
+
+
+def _class_of(kind: Kind | None) -> EventClass:
+    return EventClass.LOG if kind is None else kind.event_class
 
 
 def framed_event(event: VizEvent) -> bytes:
@@ -80,7 +86,43 @@ def framed(encoded: bytes) -> bytes:
 
 
 EMPTY_EVENT = framed(b"")
-"""An event without a kind. It keeps the sequence number of one that is too large. The daemon rejects and counts it."""
+"""An event without a kind. It keeps the sequence number of one that can't be sent. The daemon rejects and counts it."""
+_INVALID_ENTRY = (EMPTY_EVENT, EventClass.LOG)
+_REASON_FIELDS = {kind: field.proto_name for kind in KINDS for field in kind.fields if field.value_type == "reason"}
+"""The kinds that have an enum as a field, with its name."""
+
+
+def entry_of(event: VizEvent) -> tuple[bytes, EventClass]:
+    """Return an event as the outbox keeps it: framed, and with its class."""
+    kind = kind_of(event)
+    if _is_unknown(event, kind):
+        return _INVALID_ENTRY
+    return framed_event(event), _class_of(kind)
+
+
+def entry_of_encoded(encoded: bytes, event_class: EventClass) -> tuple[bytes, EventClass]:
+    """The same as ``entry_of``, for an event that is already encoded."""
+    try:
+        event = VizEvent.FromString(encoded)
+    except DecodeError:
+        # The daemon could not read the message that has it, however often that is sent.
+        return _INVALID_ENTRY
+    return _INVALID_ENTRY if _is_unknown(event, kind_of(event)) else (framed(encoded), event_class)
+
+
+def _is_unknown(event: VizEvent, kind: Kind | None) -> bool:
+    """Return whether the proto file lacks the type of an event, its kind, or the value of an enum in it.
+
+    The daemon would take it for an event of a newer version, and drop it without telling the publisher.
+    """
+    if kind is None:
+        name = event.WhichOneof("event")
+        error = KIND_FINDERS[name].missing_kind_error(getattr(event, name)) if name else missing_event_error(event)
+        return isinstance(error, UnknownEvent)
+    if kind not in _REASON_FIELDS:
+        return False
+    fields = getattr(getattr(event, kind.type.oneof_field), kind.proto_name)
+    return getattr(fields, _REASON_FIELDS[kind]) not in FlushReason.values()
 
 
 def hello_message(hello: Hello) -> bytes:

@@ -26,7 +26,7 @@ from vizd.client.backoff import Backoff
 from vizd.client.buffer import SendBuffer
 from vizd.client.credentials import Token
 from vizd.client.disk_probe import DiskProbe
-from vizd.client.encode import event_class_of, framed, framed_event
+from vizd.client.encode import entry_of, entry_of_encoded
 from vizd.client.life_cycle import LifeCycle
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
@@ -157,23 +157,23 @@ class Publisher:
     def emit(self, event: VizEvent) -> None:
         """Send ``event`` in the background. This never waits, and does not fail without a daemon or with a full buffer.
 
-        The event is encoded immediately, so the caller can reuse the message.
+        The event is encoded immediately, so the caller can reuse the message. One that is invalid, or has a kind or
+        an enum value that the proto file lacks, counts as rejected.
         """
-        entry = (framed_event(event), event_class_of(event))
-        self._outbox.add((entry,))
+        self._outbox.add((entry_of(event),))
 
     def emit_all(self, events: Iterable[VizEvent]) -> None:
         """The same as ``emit`` for each event, at less cost."""
         # A list and no generator, so that the events are encoded before the outbox takes its lock.
-        self._outbox.add([(framed_event(event), event_class_of(event)) for event in events])
+        self._outbox.add(list(map(entry_of, events)))
 
     def emit_encoded(self, events: Iterable[tuple[bytes, EventClass]]) -> None:
-        """The same as ``emit_all`` for events that are already encoded, which costs least.
+        """The same as ``emit_all`` for events that are already encoded.
 
         :param events: the bytes of each event, as from ``SerializeToString``, and its class, as from
             ``event_class_of``.
         """
-        self._outbox.add([(framed(encoded), event_class) for encoded, event_class in events])
+        self._outbox.add([entry_of_encoded(encoded, event_class) for encoded, event_class in events])
 
     def probe_disk(self, directory: str | Path) -> None:
         """Write and sync a small file in ``directory`` about once a second, until the publisher is closed.
