@@ -203,6 +203,7 @@ class ApiTests(TestCase):
             self.assertEqual((str(error).rpartition(": ")[2], error.retryable), ("the answer is incomplete", True))
         cut = self.error_of(self.serve_body(b"x", missing_bytes=1), lambda api: self.all(api.incident_file("a")))
         self.assertIn("/api/incidents/a/file: ", str(cut))
+        self.assertRegex(str(cut), r"has ended too early \(.*\); the daemon may have stopped$")
         self.assertTrue(cut.retryable)
 
     def test_an_answer_that_is_too_large_is_not_read_to_its_end(self) -> None:

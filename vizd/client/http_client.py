@@ -58,6 +58,8 @@ class HttpClient:
         self._on_wait = on_wait
         self._max_answer_bytes = max_answer_bytes
         self._max_line_bytes = max_line_bytes
+        self._has_answered = False
+        """Whether the head of an answer has arrived, which shows that the scheme and the port are right."""
         # For http the context is never used. Without one, httpx would take the time to load all authorities.
         tls = address.tls() or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         socket_path = str(address.socket_path) if address.socket_path else None
@@ -169,6 +171,7 @@ class HttpClient:
             async with self._while_daemon_lives(is_costly):
                 with _explaining_closed_loop():
                     response = await self._http.send(request, stream=True)
+            self._has_answered = True
             async with aclosing(response), aclosing(self._read_pieces(response, is_costly)) as pieces:
                 if response.status_code not in (HTTPStatus.OK, other_status):
                     raise await _read_refusal(url, response, pieces)
@@ -231,17 +234,16 @@ class HttpClient:
                 return tls_error(self._address.url, tls_failure)
             return DaemonError(f"no daemon at {self._address.url}: {_error_text(error)}", retryable=True)
         reason = _error_text(error).rstrip(".")
-        if isinstance(error, httpx.RemoteProtocolError):
+        if isinstance(error, httpx.RemoteProtocolError) and self._has_answered:
+            reason = f"the connection has ended too early ({reason}); the daemon may have stopped"
+        elif isinstance(error, httpx.RemoteProtocolError):
             is_plain = self._address.url.startswith("http:")
             # These are h11's words for an answer that starts with a binary byte, as HTTP/2 does.
             if reason == "illegal request line":
                 reason = f"the answer is not HTTP/1; {GRPC_PORT_ADVICE}"
-            # A port with TLS closes a plain connection without an answer.
-            elif is_plain:
-                reason += "; if the daemon uses TLS, use https://"
-            # After the TLS handshake, a gRPC port does the same.
-            elif "without sending a response" in reason:
-                reason += f"; {GRPC_PORT_ADVICE}"
+            # A port with TLS closes a plain connection without an answer. After the handshake, so does a gRPC port.
+            else:
+                reason += "; if the daemon uses TLS, use https://" if is_plain else f"; {GRPC_PORT_ADVICE}"
         return DaemonError(f"{url}: {reason}", retryable=True)
 
 
