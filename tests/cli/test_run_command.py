@@ -116,3 +116,29 @@ class SignalTests(SynchronousTestCase):
         process.stdout.readline()
         process.send_signal(signal.SIGTERM)
         self.assert_terminated(process)
+
+    def test_the_first_ctrl_c_ends_a_blocked_command_which_deletes_its_files(self) -> None:
+        process = self.start("""
+            file = pathlib.Path("part")
+            file.touch()
+            try:
+                while True:
+                    print("line", flush=True)
+            finally:
+                file.unlink()
+        """)
+        process.stdout.readline()
+        process.send_signal(signal.SIGINT)
+        self.assertEqual((process.wait(TIMEOUT_S), process.stderr.read()), (130, b""))
+        self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_after_ctrl_c_a_command_that_is_not_blocked_has_no_time_limit(self) -> None:
+        process = self.start("""
+            try:
+                signal.raise_signal(signal.SIGINT)
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.sleep(0)
+                print(signal.getitimer(signal.ITIMER_REAL)[0])
+        """)
+        self.assertEqual((process.wait(TIMEOUT_S), process.stdout.read()), (130, b"0.0\n"))

@@ -705,6 +705,22 @@ class ErrorTests(VizctlCase):
         )
         self.assertEqual((done.returncode, done.stderr), (1, "vizctl: standard output: No space left on device\n"))
 
+    def test_a_closed_stream_is_an_error_only_if_it_is_used(self) -> None:
+        self.publish()
+        for arguments, expected in {
+            "stats >&-": (1, "vizctl: standard output: it is closed\n"),
+            "status >&-": (3, "vizctl: standard output: it is closed\n"),
+            "--help > /dev/full": (1, "vizctl: standard output: No space left on device\n"),
+            "state --file - <&-": (1, "vizctl: standard input cannot be read: Bad file descriptor\n"),
+            f"export {self.mktemp()} <&- >&- 2>&-": (0, ""),
+        }.items():
+            command = [program("bash"), "-c", f'"{VIZCTL}" {arguments}']
+            variables = environment(VIZCTL_URL=self.url)
+            done = subprocess.run(
+                command, capture_output=True, text=True, timeout=TIMEOUT_S, env=variables, check=False
+            )
+            self.assertEqual((done.returncode, done.stderr), expected, arguments)
+
     def test_characters_that_the_terminal_cannot_show_are_escaped(self) -> None:
         publisher = self.daemon.publisher(2, "nœud-1")
         self.addCleanup(publisher.close)

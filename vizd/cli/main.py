@@ -1,5 +1,6 @@
 """The program ``vizctl``. It joins the commands of ``vizd.cli.commands``, and reports errors in their usage."""
 
+import os
 import sys
 from io import TextIOWrapper
 from typing import Any, NoReturn
@@ -32,7 +33,7 @@ from vizd.cli.commands.tail import tail
 from vizd.cli.commands.top import top
 from vizd.cli.commands.watch import watch
 from vizd.cli.options import store_options, with_group_options
-from vizd.cli.running import INTERRUPTED, exit_with_error
+from vizd.cli.running import INTERRUPTED, exit_with_error, exit_with_output_error
 from vizd.util.name_hints import name_hint
 from vizd.util.waiting_write import waiting_stream
 
@@ -77,6 +78,7 @@ def vizctl(context: click.Context, /, **values: Any) -> None:
 
 def main() -> NoReturn:
     """Run ``vizctl``. An invalid option is reported in one line like any other error, without click's usage text."""
+    _reopen_closed_streams()
     _prepare_output()
     try:
         # Without its standalone mode, click leaves its exceptions to this function.
@@ -89,7 +91,21 @@ def main() -> NoReturn:
     except click.Abort:
         # This is how click reports Ctrl-C.
         sys.exit(INTERRUPTED)
+    except OSError as error:
+        # The help, and the results that a command prints after ``run_to_end``.
+        exit_with_output_error(error, _error_status(1))
     sys.exit(exit_status)
+
+
+def _reopen_closed_streams() -> None:
+    """Give each standard stream that was closed at the start the null device. Otherwise a file would get its number."""
+    # Input and output are opened the wrong way round, so that their use fails as with a closed descriptor.
+    if sys.stdin is None:
+        sys.stdin = os.fdopen(os.open(os.devnull, os.O_WRONLY))
+    if sys.stdout is None:
+        sys.stdout = waiting_stream(os.fdopen(os.open(os.devnull, os.O_RDONLY), "w", closefd=False))
+    if sys.stderr is None:
+        sys.stderr = os.fdopen(os.open(os.devnull, os.O_WRONLY), "w")
 
 
 def _prepare_output() -> None:
@@ -98,7 +114,7 @@ def _prepare_output() -> None:
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")
-    # A stream is ``None`` if it was closed at the start. One that a caller of ``main`` has replaced stays as it is.
+    # A stream that has been replaced, as by a caller of ``main``, stays as it is.
     if sys.stdout is sys.__stdout__ and sys.stdout is not None:
         sys.stdout = waiting_stream(sys.stdout)
     if sys.stderr is sys.__stderr__ and sys.stderr is not None:
@@ -118,10 +134,12 @@ def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
         if takes_files and text.startswith("Got unexpected extra argument"):
             text += "; to read a file, use --file FILE"
         text += f" (see {error.ctx.command_path} --help)"
-    # A monitoring script would take click's status 2 for a critical problem of the cluster.
-    if _command_name() in (status.name, check.name, ok_to_stop.name):
-        exit_with_error(text, ExitStatus.UNKNOWN.value)
-    exit_with_error(text, error.exit_code)
+    exit_with_error(text, _error_status(error.exit_code))
+
+
+def _error_status(usual: int) -> int:
+    """Return the exit status after an error. For some commands, a script would take the usual one for a verdict."""
+    return ExitStatus.UNKNOWN.value if _command_name() in (status.name, check.name, ok_to_stop.name) else usual
 
 
 def _command_name() -> str | None:

@@ -1,12 +1,14 @@
 """Runs the coroutine of a command to its end, and turns errors and signals into a message and an exit status."""
 
 import asyncio
+import errno
 import os
 import select
 import signal
 import sys
 import traceback
 from collections.abc import Callable, Coroutine
+from functools import partial
 from typing import Any, NoReturn, cast
 
 import click
@@ -16,7 +18,15 @@ from vizd.client.api import Api
 from vizd.client.errors import VERSION_ADVICE, DaemonError
 from vizd.util.printable import escape_unprintable
 
-__all__ = ["INTERRUPTED", "PIPE_CLOSED", "STDOUT_FD", "exit_with_error", "note_asked_daemon", "run_to_end"]
+__all__ = [
+    "INTERRUPTED",
+    "PIPE_CLOSED",
+    "STDOUT_FD",
+    "exit_with_error",
+    "exit_with_output_error",
+    "note_asked_daemon",
+    "run_to_end",
+]
 
 STDOUT_FD = 1
 _ASKED_DAEMON = "vizd.asked_daemon"
@@ -31,12 +41,23 @@ READER_CHECK_S = 0.25
 CANCEL_TIMEOUT_S = 2
 """After SIGTERM or SIGHUP, a command has this long to end by itself. Then the process exits anyway, because a command
 can't be cancelled while it is blocked in a write to a full pipe."""
+BLOCKED_S = 0.5
+"""If a command does not reach an ``await`` within this time after Ctrl-C, it is ended where it is."""
 
 
 def exit_with_error(text: str, status: int = 1) -> NoReturn:
     """Print an error as one line on standard error, and exit."""
     click.echo(f"vizctl: {escape_unprintable(text)}", err=True)
     sys.exit(status)
+
+
+def exit_with_output_error(error: OSError, status: int) -> NoReturn:
+    """Exit because standard output cannot be written. If its reader has ended, that needs no message."""
+    _discard_output()
+    if isinstance(error, BrokenPipeError):
+        sys.exit(PIPE_CLOSED)
+    reason = "it is closed" if error.errno == errno.EBADF else error.strerror or error
+    exit_with_error(f"standard output: {reason}", status)
 
 
 def run_to_end[Result](work: Coroutine[Any, Any, Result], *, is_endless: bool = False, error_status: int = 1) -> Result:
@@ -50,7 +71,8 @@ def run_to_end[Result](work: Coroutine[Any, Any, Result], *, is_endless: bool = 
     """
     if is_endless:
         work = _until_reader_is_gone(work)
-    stop_signals = _StopSignals()
+    interrupted_status = 0 if is_endless else INTERRUPTED
+    stop_signals = _StopSignals(interrupted_status)
     try:
         result = asyncio.run(stop_signals.run(work))
         sys.stdout.flush()
@@ -63,17 +85,12 @@ def run_to_end[Result](work: Coroutine[Any, Any, Result], *, is_endless: bool = 
         traceback.print_exception(error)
         exit_with_error("this is a bug in vizctl: please report it with the lines above", error_status)
     except KeyboardInterrupt:
-        status = 0 if is_endless else INTERRUPTED
-        sys.exit(status)
+        sys.exit(interrupted_status)
     except asyncio.CancelledError:
         sys.exit(stop_signals.exit_status)
-    except BrokenPipeError:
-        _discard_output()
-        sys.exit(PIPE_CLOSED)
     except OSError as error:
         # This must be about standard output: the commands handle the errors of files, and the client those of sockets.
-        _discard_output()
-        exit_with_error(f"standard output: {error.strerror or error}", error_status)
+        exit_with_output_error(error, error_status)
     return result
 
 
@@ -137,7 +154,9 @@ class _StopSignals:
     :ivar exit_status: that for the signal that has arrived.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, interrupted_status: int) -> None:
+        """:param interrupted_status: the exit status after Ctrl-C."""
+        self._interrupted_status = interrupted_status
         self.exit_status = _SIGNAL_STATUS + signal.SIGTERM
         self._numbers = [signal.SIGTERM]
         # ``nohup`` makes a process ignore SIGHUP, so that it outlives its terminal.
@@ -153,12 +172,29 @@ class _StopSignals:
         # A loop that is blocked in a write can't cancel anything, so a plain signal handler starts a timeout as well.
         # ``task.cancel`` is still called, because asyncio learns of signals through a socket, whatever their handler.
         self._set_handler(self._start_cancel_timeout)
+        # This is the handler of ``asyncio.run``, which cancels the task, unless the process ignores Ctrl-C.
+        cancel_task = signal.getsignal(signal.SIGINT)
+        if callable(cancel_task):
+            signal.signal(signal.SIGINT, partial(self._interrupt, task.get_loop(), cancel_task))
         try:
             return await work
         finally:
+            signal.signal(signal.SIGINT, cancel_task)
             # The work has ended, so stop the timeout. From now on, a signal has nothing to wait for.
             signal.alarm(0)
             self._set_handler(lambda number, _: _exit_without_waiting(_SIGNAL_STATUS + number))
+
+    def _interrupt(
+        self, loop: asyncio.AbstractEventLoop, cancel_task: Callable[..., object], number: int, frame: object
+    ) -> None:
+        """Cancel the command after Ctrl-C. Exit if it is blocked, as while it loads a file or writes to a full pipe."""
+        cancel_task(number, frame)
+        has_timeout, _ = signal.getitimer(signal.ITIMER_REAL)
+        if not has_timeout:
+            signal.signal(signal.SIGALRM, lambda *_: _exit_without_waiting(self._interrupted_status))
+            signal.setitimer(signal.ITIMER_REAL, BLOCKED_S)
+            # If the loop runs, the command gets the time that it needs to clean up.
+            loop.call_soon_threadsafe(signal.alarm, 0)
 
     def _set_handler(self, handler: Callable[[int, object], None] | signal.Handlers) -> None:
         for number in self._numbers:
