@@ -286,6 +286,7 @@ class CommandTests(FileCase):
             self.assertEqual(largest, (209_715_200, 2**64 - 1, datetime.fromtimestamp(START_MS / 1_000, UTC)))
             [(metadata,)] = connection.execute("SELECT value FROM parquet_kv_metadata(?)", [target]).fetchall()
         pandas_types = {column["name"]: column["numpy_type"] for column in json.loads(metadata)["columns"]}
+        self.assertEqual(list(pandas_types), list(COLUMNS["events"]))
         self.assertEqual((pandas_types["seqno_max"], pandas_types["ms"]), ("UInt64", "Int64"))
 
     def test_the_format_follows_the_suffix_or_the_option(self) -> None:

@@ -26,7 +26,7 @@ from vizd.client.timestamps import time_text
 from vizd.events.catalogue import EventClass
 from vizd.util.printable import escape_unprintable
 
-__all__ = ["Output", "is_real_terminal", "new_console", "print_start_of_csv"]
+__all__ = ["Output", "encode_json", "is_real_terminal", "json_text", "new_console", "print_start_of_csv"]
 
 _EVENT_COLOURS: dict[EventClass | None, str] = {EventClass.TRANSITION: "yellow", EventClass.PHASE: "cyan"}
 _SEVERITY_COLOURS = {"critical": "red", "warning": "yellow"}
@@ -35,6 +35,8 @@ _GREY = "bright_black"
 _SUBJECT_WIDTH = 12
 _NARROW_WIDTH = 60
 """In a narrower terminal, the lines of events are shorter, and tables become lists."""
+
+encode_json = msgspec.json.Encoder(decimal_format="number").encode
 
 
 class Output:
@@ -69,11 +71,11 @@ class Output:
 
     def print_json(self, item: Any) -> None:
         """Print a line of JSON. If standard output can't encode one of its characters, the line is escaped to ASCII."""
-        click.echo(_json_line(item))
+        click.echo(json_text(item))
 
     def print_json_lines(self, items: Iterable[Any]) -> None:
         """As ``print_json`` for each item, with one write."""
-        click.echo("".join(f"{_json_line(item)}\n" for item in items), nl=False)
+        click.echo("".join(f"{json_text(item)}\n" for item in items), nl=False)
 
     def print_csv_header(self) -> None:
         """Print the first line of CSV, if the output is CSV."""
@@ -275,21 +277,20 @@ def _gap_text(gap: Mapping[str, Any]) -> str:
     return f"missing{span}: {gap['events']:,} events in {gap['windows']:,} windows"
 
 
-def _json_line(item: Any) -> str:
-    text = msgspec.json.encode(item).decode()
+def json_text(item: Any) -> str:
+    """Return JSON that standard output can encode, and in which no character controls the terminal."""
+    text = encode_json(item).decode()
     # JSON allows some characters that could control the terminal.
     if not text.isprintable():
-        text = "".join(map(_escape_for_json, text))
+        text = "".join(character if character.isprintable() else _json_escape(character) for character in text)
     try:
         text.encode(sys.stdout.encoding or "ascii")
     except UnicodeEncodeError:
-        return json.dumps(json.loads(text), ensure_ascii=True, separators=(",", ":"))
+        return "".join(character if character.isascii() else _json_escape(character) for character in text)
     return text
 
 
-def _escape_for_json(character: str) -> str:
-    if character.isprintable():
-        return character
+def _json_escape(character: str) -> str:
     return json.dumps(character).strip('"')
 
 

@@ -23,7 +23,9 @@ from vizd.util.printable import escape_unprintable
 __all__ = [
     "EVENT_COLUMNS",
     "INCIDENT_COLUMNS",
+    "MAX_EXACT_NUMBER",
     "NOTIFICATION_COLUMNS",
+    "csv_cell",
     "csv_line",
     "event_line",
     "event_row",
@@ -60,7 +62,7 @@ INCIDENT_COLUMNS = (
 """Each is either a field of ``Incident``, or computed by ``incident_row`` or ``page_cells``."""
 NOTIFICATION_COLUMNS = ("time", "incident", "kind", "receiver", "result", "reason", "attempts", "title", "receiver_id")
 
-_MAX_EXACT_NUMBER = 10**15 - 1
+MAX_EXACT_NUMBER = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
 _FORMULA_START = re.compile(r"""(^|;)(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
 """Matches the start of a cell that a spreadsheet would take for a formula: one that starts with ``=``, ``+``, ``-`` or
@@ -145,13 +147,13 @@ def event_line(row: Mapping[str, Any]) -> str:
     for name, value in row.items():
         index = _EVENT_INDEXES.get(name)
         if index is not None and value is not None:
-            cells[index] = _cell_text(value)
+            cells[index] = csv_cell(value)
     return ",".join(cells) + "\r\n"
 
 
-def _cell_text(value: Any) -> str:
+def csv_cell(value: Any) -> str:
     """Return a cell as it is in a line of ``csv_line``."""
-    if type(value) is int and abs(value) <= _MAX_EXACT_NUMBER:
+    if type(value) is int and abs(value) <= MAX_EXACT_NUMBER:
         return str(value)
     return _quoted_text(value) if isinstance(value, str) else _quoted(value)
 
@@ -169,7 +171,7 @@ def _cell(value: Any) -> Any:
     """Return a value in a form that a spreadsheet neither runs nor changes."""
     if isinstance(value, bool):
         return str(value).lower()
-    if isinstance(value, int) and abs(value) > _MAX_EXACT_NUMBER:
+    if isinstance(value, int) and abs(value) > MAX_EXACT_NUMBER:
         return f"'{value}"
     if value is None or isinstance(value, int | float):
         return value

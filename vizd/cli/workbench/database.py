@@ -2,10 +2,13 @@
 
 import asyncio
 import gc
+import glob
 import os
+import re
 import tempfile
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,20 +19,29 @@ import zstandard
 from vizd.cli.progress import progress_bar
 from vizd.cli.workbench.run import Run
 from vizd.cli.workbench.tables import COLUMNS, TIME, field_types, other_rows
-from vizd.cli.workbench.temporary import explaining_write_errors
+from vizd.cli.workbench.temporary import explaining_write_errors, temporary_file_error
 from vizd.client.timestamps import MAX_MS
 from vizd.events.catalogue import KINDS, Kind
 from vizd.stream.filter import Filter
 
-__all__ = ["Database", "open_database"]
+__all__ = ["Database", "Result", "open_database"]
 
 _PARQUET_OPTIONS = "FORMAT parquet, DICTIONARY_SIZE_LIMIT 1024, WRITE_BLOOM_FILTER false, KV_METADATA {pandas: $pandas}"
 """By default, DuckDB prepares a large dictionary for each column, although most are nearly empty."""
-_BATCH_ROWS = 10_000
-_PANDAS_TYPES = {"BIGINT": "Int64", "UBIGINT": "UInt64", "BOOLEAN": "boolean"}
-"""Without these in the metadata of a file, pandas reads integers with NULL as floats, which rounds large ones."""
+_INTERRUPT_EVERY_S = 0.1
+_PANDAS_TYPES = {
+    "BIGINT": ("int64", "Int64"),
+    "UBIGINT": ("uint64", "UInt64"),
+    "BOOLEAN": ("bool", "boolean"),
+    "DOUBLE": ("float64", "float64"),
+    "VARCHAR": ("unicode", "object"),
+    TIME: ("datetimetz", "datetime64[us, UTC]"),
+}
+"""The ``pandas_type`` and the ``numpy_type`` for the metadata of a file. Without it, pandas reads integers with NULL as
+floats, which rounds large ones. Its engine fastparquet needs every column there."""
 _PLANNED_STATEMENTS = (duckdb.StatementType.SELECT, duckdb.StatementType.CREATE, duckdb.StatementType.COPY)
 """These read only the tables in their plan. Others, such as EXPORT DATABASE, can read any."""
+_QUOTED_ERROR = re.compile(r'\{"exception_type":"IO","exception_message":("(?:[^"\\]|\\.)*")')
 
 _encode_lines = msgspec.json.Encoder().encode_lines
 
@@ -41,6 +53,9 @@ def open_database() -> Iterator[Database]:
     :raises ValueError: DuckDB has failed, for example because of a wrong query, or the folder cannot be written.
     """
     with explaining_write_errors():
+        parent = tempfile.gettempdir()
+        if _printable(parent) != parent:
+            raise temporary_file_error("DuckDB needs a path in UTF-8")
         temporary = tempfile.TemporaryDirectory(prefix="vizctl-")
     # By default, DuckDB downloads extensions, and moves what does not fit into memory to the current folder.
     config: dict[str, Any] = {"autoinstall_known_extensions": False, "temp_directory": f"{temporary.name}/spill"}
@@ -48,9 +63,20 @@ def open_database() -> Iterator[Database]:
         with temporary, duckdb.connect(config=config) as connection:
             yield Database(connection, Path(temporary.name))
     except duckdb.Error as error:
-        # The last lines quote the query, and point into it.
-        message, _, _ = str(error).partition("\n\nLINE ")
-        raise ValueError(" ".join(message.split())) from None
+        raise _explained(error, temporary.name) from None
+
+
+def _explained(error: duckdb.Error, folder: str) -> ValueError:
+    """Return an error of DuckDB as one line. One about a file in ``folder`` gets the advice about TMPDIR."""
+    # The last lines quote the query, and point into it.
+    message, _, _ = str(error).partition("\n\nLINE ")
+    # The failure of a write in the background is quoted as JSON.
+    if quoted := _QUOTED_ERROR.search(message):
+        message = f"IO Error: {msgspec.json.decode(quoted[1])}"
+    if isinstance(error, duckdb.IOException) and folder in message:
+        _, _, reason = message.rpartition(": ")
+        return temporary_file_error(reason)
+    return ValueError(" ".join(message.split()))
 
 
 class Database:
@@ -96,14 +122,27 @@ class Database:
             self._connection.rollback()
         return True
 
+    async def results(self, query: str) -> AsyncIterator[Result]:
+        """Run the statements of a user's query, and yield each result. Read its rows before the next one.
+
+        A statement such as CREATE only reports its success or a count. That is a result only for the last one.
+        """
+        statements = self._connection.extract_statements(query)
+        for number, statement in enumerate(statements, 1):
+            with progress_bar():
+                relation = await self._in_thread(partial(self._connection.sql, statement))
+            is_report = statement.type != duckdb.StatementType.SELECT and relation.columns in (["Success"], ["Count"])
+            if not is_report or number == len(statements):
+                yield Result(self, relation)
+
     async def execute(self, query: str, parameters: object = None) -> list[str]:
         """Run a query, and return the names of its columns. ``batches`` then has the rows."""
         await self._in_thread(lambda: self._connection.execute(query, parameters))
         return [column[0] for column in self._connection.description or ()]
 
-    async def batches(self) -> AsyncIterator[list[tuple[Any, ...]]]:
-        """Yield the rows of the last query, some thousands at a time."""
-        while rows := await self._in_thread(lambda: self._connection.fetchmany(_BATCH_ROWS)):
+    async def batches(self, size: int = 10_000) -> AsyncIterator[list[tuple[Any, ...]]]:
+        """Yield the rows of the last query, ``size`` at a time."""
+        while rows := await self._in_thread(lambda: self._connection.fetchmany(size)):
             yield rows
 
     async def _in_thread[T](self, work: Callable[[], T]) -> T:
@@ -111,16 +150,19 @@ class Database:
         try:
             return await asyncio.shield(running)
         except asyncio.CancelledError:
-            self._connection.interrupt()
             # The folder must not be deleted while the thread writes into it.
-            await asyncio.gather(running, return_exceptions=True)
+            ended = asyncio.gather(running, return_exceptions=True)
+            while not ended.done():
+                # This has no effect before the statement has begun, so it is repeated.
+                self._connection.interrupt()
+                await asyncio.wait([ended], timeout=_INTERRUPT_EVERY_S)
             raise
 
     async def add(self, run: Run, tables: Collection[str] = tuple(COLUMNS)) -> None:
         """Add the rows of a run to these tables."""
         if "events" in tables:
             events_path, _ = await self.write_events(run, Filter.of())
-            self._event_files.append(str(events_path))
+            self._event_files.append(_pattern(events_path))
             self._connection.read_parquet(self._event_files, hive_partitioning=False).create_view("events")
         else:
             await run.find_missing_windows()
@@ -132,7 +174,12 @@ class Database:
             json_types = {name: "BIGINT" if sql_type == TIME else sql_type for name, sql_type in columns.items()}
             values = {name: _time(name) if sql_type == TIME else name for name, sql_type in columns.items()}
             select = f"SELECT {', '.join((values | {'run': '$run'}).values())} FROM {_READ_LINES}"
-            parameters = {"run": _printable(run.name), "lines": str(path), "types": json_types}
+            parameters = {
+                "run": _printable(run.name),
+                "lines": _pattern(path),
+                "compression": "uncompressed",
+                "types": json_types,
+            }
             await self.execute(f"INSERT INTO {table} {select}", parameters)
 
     async def write_events(self, run: Run, wanted: Filter) -> tuple[Path, int]:
@@ -148,7 +195,8 @@ class Database:
         types = run.loaded.log.types
         kinds = [kind for kind in KINDS if types >> kind.type.index & 1]
         parameters = {
-            "lines": str(lines_path),
+            "lines": _pattern(lines_path),
+            "compression": "zstd",
             "types": _event_json_types(kinds),
             "nodes": list(names),
             "names": list(names.values()),
@@ -164,6 +212,32 @@ class Database:
         await self.execute("RESET threads")
         lines_path.unlink()
         return path, count
+
+
+class Result:
+    """The result of a statement.
+
+    :ivar columns: their names, which can repeat.
+    :ivar types: their types.
+    """
+
+    def __init__(self, database: Database, relation: duckdb.DuckDBPyRelation) -> None:
+        self._database = database
+        self._relation = relation
+        self.columns = relation.columns
+        self.types = list(map(str, relation.types))
+
+    async def batches(self, size: int, expressions: Sequence[str] = ()) -> AsyncIterator[list[tuple[Any, ...]]]:
+        """Yield the rows, ``size`` at a time.
+
+        :param expressions: select these instead of the columns, of which ``#1`` is the first.
+        """
+        relation = self._relation.project(", ".join(expressions)) if expressions else self._relation
+        # The relation itself would keep all rows in memory. The progress is not known, so the bar only pulses.
+        with progress_bar():
+            await self._database.execute(relation.sql_query())
+        async for rows in self._database.batches(size):
+            yield rows
 
 
 def _kind_of(table: str) -> str:
@@ -190,7 +264,10 @@ async def _write_lines(run: Run, wanted: Filter, path: Path) -> int:
 
 # From JSON lines to columns.
 
-_READ_LINES = "read_json($lines, format = 'newline_delimited', columns = $types, hive_partitioning = false) AS line"
+_READ_LINES = """read_json(
+    $lines, format = 'newline_delimited', compression = $compression, columns = $types, hive_partitioning = false
+) AS line"""
+"""DuckDB would infer the compression from the path up to its first question mark."""
 
 
 def _with_enum_kinds(lines: bytes) -> bytes:
@@ -244,21 +321,21 @@ def _time(column: str) -> str:
     return f"CASE WHEN {column} BETWEEN 0 AND {MAX_MS} THEN make_timestamptz({column}::BIGINT * 1000) END"
 
 
+def _pattern(path: Path) -> str:
+    """Return what DuckDB needs to read only this file. It takes ``*``, ``?`` and ``[`` for wildcards."""
+    return glob.escape(str(path))
+
+
 def _printable(name: str) -> str:
     """Return a path as UTF-8, which DuckDB needs. Other bytes become escapes."""
     return os.fsencode(name).decode(errors="backslashreplace")
 
 
 def _pandas_metadata(columns: Mapping[str, str]) -> str:
-    nullable = [
-        {
-            "name": name,
-            "field_name": name,
-            "pandas_type": numpy_type.lower(),
-            "numpy_type": numpy_type,
-            "metadata": None,
-        }
-        for name, sql_type in columns.items()
-        if (numpy_type := _PANDAS_TYPES.get(sql_type))
-    ]
-    return msgspec.json.encode({"index_columns": [], "column_indexes": [], "columns": nullable}).decode()
+    described = []
+    for name, sql_type in columns.items():
+        pandas_type, numpy_type = _PANDAS_TYPES[sql_type]
+        types = {"pandas_type": pandas_type, "numpy_type": numpy_type}
+        metadata = {"timezone": "UTC"} if sql_type == TIME else None
+        described.append({"name": name, "field_name": name, **types, "metadata": metadata})
+    return msgspec.json.encode({"index_columns": [], "column_indexes": [], "columns": described}).decode()

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-__all__ = ["explaining_write_errors"]
+__all__ = ["explaining_write_errors", "temporary_file_error"]
 
 
 @contextmanager
@@ -12,6 +12,9 @@ def explaining_write_errors() -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise ValueError(
-            f"a temporary file cannot be written: {error.strerror}; set TMPDIR to another folder"
-        ) from None
+        raise temporary_file_error(error.strerror or str(error)) from None
+
+
+def temporary_file_error(reason: str) -> ValueError:
+    """Return the error for a temporary file that cannot be written."""
+    return ValueError(f"a temporary file cannot be written: {reason}; set TMPDIR to another folder")
