@@ -1,8 +1,13 @@
 """However many problems there are, incidents stay small and say what they leave out. Their counts stay exact."""
 
+import cProfile
 import json
+import pstats
 
+from tests.support.events.decoded import window_event
+from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.folds.windows import mark
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.diagnosis.incidents import condense
 from vizd.diagnosis.incidents.history.store import IncidentStore
@@ -26,6 +31,27 @@ class LimitTests(ScriptedTests):
         )
         self.assertEqual(cluster.incidents.summary().nodes, {"total": 1_000, "up": 1})
         self.assertSmall(cluster.one())
+
+    def test_the_work_for_a_disconnect_grows_no_faster_than_the_number_of_absent_nodes(self) -> None:
+        def visit(cluster: LoggedCluster, nodes: range) -> None:
+            for node in nodes:
+                events = [window_event("Swim.Alive", node, node=node), window_event("Wal.Fsync", node, 1, node=node)]
+                cluster.happen(events, mark(node, connected=True, events=2), length_ms=5)
+            cluster.happen([], *(mark(node, connected=False) for node in nodes))
+
+        def most_calls(absent_count: int) -> int:
+            cluster = LoggedCluster()
+            visit(cluster, range(absent_count))
+            counts = []
+            # For some seconds, the shard is at risk and the absences are only a warning.
+            for node in range(absent_count, absent_count + 4):
+                cluster.wait(2)
+                with cProfile.Profile() as profile:
+                    visit(cluster, range(node, node + 1))
+                counts.append(pstats.Stats(profile).total_calls)
+            return max(counts)
+
+        self.assertLess(most_calls(160), 4 * most_calls(40))
 
     def test_more_shards_without_a_leader_than_there_can_be_findings(self) -> None:
         cluster = ScriptedCluster(shards=1_024)

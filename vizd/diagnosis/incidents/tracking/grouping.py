@@ -7,7 +7,8 @@ For a new problem, ``suspects`` finds the nodes that can explain it, and ``relat
 The problem joins the oldest of these, and the others are merged into that one. If there is none, it opens an incident.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import cache
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -160,7 +161,7 @@ class Groups:
         if problem.node is None or not (problem.is_failure_of_storage or problem.traits.is_displacement):
             return []
         peers = self._peers_in_outage(problem.node)
-        record = self._record_about_absence_of(peers) or self._record_about_storage_of(peers)
+        record = self._record_about_absence_of(peers) or _record_about_storage_of(peers, self._failed_storage())
         record = record or self._record_that_has_named(problem)
         return [record] if record else []
 
@@ -285,18 +286,21 @@ class Groups:
         statuses = self._cluster.statuses
         if not (statuses.shards_at_risk or statuses.stopped_count):
             return
+        # The search visits all problems, so it must not be repeated for each node.
+        failed_storage = cache(self._failed_storage)
         for absence in self._absences.newest.values():
             own = self.records.get(absence.incident or "")
             if absence.end is not None or (own is not None and own.severity == CRITICAL):
                 continue
             peers = self._peers_in_outage(absence.node) - {absence.node}
-            record = self._record_about_absence_of(peers) or self._record_about_storage_of(peers)
+            record = self._record_about_absence_of(peers) or _record_about_storage_of(peers, failed_storage())
             if record is None:
                 continue
             if own is None:
                 record.add_absence(absence)
             elif record.severity == CRITICAL:
                 self._merge([record, own])
+                failed_storage.cache_clear()
 
     def _peers_in_outage(self, node: int) -> set[int]:
         """Return the replicas of those shards of a node that take no writes, or probably none."""
@@ -317,13 +321,13 @@ class Groups:
                     return record
         return None
 
-    def _record_about_storage_of(self, nodes: Collection[int]) -> Record | None:
-        """Return an incident with a critical failure of the storage of one of these nodes."""
+    def _failed_storage(self) -> dict[Record, set[int | None]]:
+        """Return for each incident the nodes whose storage has a critical failure in it."""
+        failed_storage = {}
         for record in self.records.values():
-            failures = (problem for problem in record.lasting if problem.stops_replicas and problem.node in nodes)
-            if any(problem.rule_class.severity == CRITICAL for problem in failures):
-                return record
-        return None
+            failures = (problem for problem in record.lasting if problem.stops_replicas)
+            failed_storage[record] = {problem.node for problem in failures if problem.rule_class.severity == CRITICAL}
+        return failed_storage
 
     def _record_that_has_named(self, problem: Problem) -> Record | None:
         """Return an incident whose page has named the fault of a problem, before that had a finding."""
@@ -333,3 +337,8 @@ class Groups:
             if record.response.known.has(fault) and is_present:
                 return record
         return None
+
+
+def _record_about_storage_of(nodes: Collection[int], failed_storage: Mapping[Record, set[int | None]]) -> Record | None:
+    """Return the first incident of ``Groups._failed_storage`` that has one of these nodes."""
+    return next((record for record, failed in failed_storage.items() if not failed.isdisjoint(nodes)), None)

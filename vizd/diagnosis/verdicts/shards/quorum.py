@@ -7,8 +7,9 @@ The daemon may not know all replicas, and some that it knows may send no data. S
 - ``probable``: all replicas that have not probably failed. If they are no majority, the shard is at risk.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
+from functools import cache
 from typing import NamedTuple
 
 from vizd.diagnosis.verdicts.event import NEVER_MS
@@ -116,10 +117,13 @@ class Quorums:
         self._disks = disks
         self._replication_factor = replication_factor
         self._cache: dict[_Replicas, Quorum] = {}
+        self._last_away_ms = cache(members.last_away_ms)
+        """Visits all members. Without the cache, each shard with an unknown replica would do that."""
 
     def clear_cache(self) -> None:
         """Forget all counts. Call it when the evidence about a node has changed."""
         self._cache.clear()
+        self._last_away_ms.cache_clear()
 
     def size_of(self, group: Group) -> int:
         """Return the number of replicas that a group should have."""
@@ -156,7 +160,7 @@ class Quorums:
         if quorum is None:
             if len(self._cache) >= _MAX_CACHED:
                 self._cache.clear()
-            quorum = self._cache[replicas] = _count_quorum(self._members, replicas)
+            quorum = self._cache[replicas] = _count_quorum(self._members, replicas, self._last_away_ms)
         return quorum
 
     def has_working_majority(self, shard: Shard) -> bool:
@@ -300,8 +304,11 @@ class _UnknownReplicas(NamedTuple):
     may_be_unseen: bool
 
 
-def _count_quorum(members: Members, replicas: _Replicas) -> Quorum:
-    """Return the quorum of some replicas, by the current evidence about their nodes."""
+def _count_quorum(members: Members, replicas: _Replicas, last_away_ms: Callable[[], int]) -> Quorum:
+    """Return the quorum of some replicas, by the current evidence about their nodes.
+
+    :param last_away_ms: returns when the last of all members went away.
+    """
     by_liveness: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
     for node in replicas.voters:
         by_liveness[members.liveness(node)].append(node)
@@ -313,7 +320,7 @@ def _count_quorum(members: Members, replicas: _Replicas) -> Quorum:
     may_lead = tuple(node for node in unseen if follower_counts[node] > replicas.size // 2)
 
     # Any member may have a replica that is not known.
-    away_ms = members.last_away_ms() if unknown.total else members.last_away_ms(replicas.voters)
+    away_ms = last_away_ms() if unknown.total else members.last_away_ms(replicas.voters)
     return Quorum(
         size=replicas.size,
         voters=replicas.voters,
