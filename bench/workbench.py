@@ -1,9 +1,10 @@
-"""Measure the CPU time in which ``vizctl`` converts a file with a million events to Parquet, and prints it as CSV.
+"""Measure the CPU time in which ``vizctl`` converts, queries and prints a file with a million events.
 
     python -m bench.workbench [--events 1000000] [--rounds 3] [--tenfold]
 
 The reference for Parquet is a process in which DuckDB converts the same events from JSON lines, without flattening
-them. That for CSV is ``history --json``. The exit status is 1 if a limit is exceeded.
+them. That for CSV is ``history --json``. A query without ``events`` is compared with ``check``, and all rows of
+``events`` with their count. The exit status is 1 if a limit is exceeded.
 """
 
 import argparse
@@ -24,6 +25,7 @@ RATE = 10_000
 MAX_PARQUET_RATIO = 3.0
 MAX_CSV_RATIO = 2.7
 """Half of the ratio of release 3.1.0."""
+MAX_ALL_ROWS_RATIO = 3.0
 MAX_TENFOLD_RATIO = 12.0
 MAX_MEMORY_MIB = 1_024
 REFERENCE = "import duckdb, sys; duckdb.read_json(sys.argv[1]).write_parquet(sys.argv[2])"
@@ -43,7 +45,8 @@ def cost_of(folder: Path, *command: str | Path) -> Cost:
         messages = process.stderr.read().decode()
     _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
-    assert process.returncode == 0, (command, messages)
+    # The simulated run need not pass ``check``.
+    assert process.returncode == 0 or ("check" in command and not messages), (command, messages)
     return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1_024)
 
 
@@ -76,10 +79,17 @@ def measure(folder: Path, events: int, rounds: int, *, has_tenfold: bool) -> boo
         "parquet": (VIZCTL, "export", "--force", target, "--file", run),
         "json": (VIZCTL, "history", "--json", "--file", run),
         "csv": (VIZCTL, "history", "--csv", "--file", run),
+        "check": (VIZCTL, "check", "--file", run),
+        "incidents": (VIZCTL, "sql", "--file", run, "FROM incidents"),
+        "count": (VIZCTL, "sql", "--file", run, "SELECT count(*) FROM events"),
+        "rows as CSV": (VIZCTL, "sql", "--csv", "--file", run, "FROM events"),
+        "rows as JSON": (VIZCTL, "sql", "--json", "--file", run, "FROM events"),
     }
     # This compiles the modules.
     cost_of(folder, *commands["parquet"])
     cost_of(folder, *commands["csv"], "--last", "1")
+    cost_of(folder, *commands["check"])
+    cost_of(folder, *commands["incidents"])
     cost_of(folder, sys.executable, "-c", "import duckdb")
     costs = [{name: cost_of(folder, *command) for name, command in commands.items()} for _ in range(rounds)]
     cpu_s = {name: median(each[name].cpu_s for each in costs) for name in commands}
@@ -87,7 +97,13 @@ def measure(folder: Path, events: int, rounds: int, *, has_tenfold: bool) -> boo
     results = [
         report("Parquet, times the reference", cpu_s["parquet"] / cpu_s["reference"], MAX_PARQUET_RATIO),
         report("CSV, times JSON", cpu_s["csv"] / cpu_s["json"], MAX_CSV_RATIO),
+        report("a query without events, times check", cpu_s["incidents"] / cpu_s["check"], 1),
     ]
+    for name in ("rows as CSV", "rows as JSON"):
+        results += [
+            report(f"all {name}, times a count", cpu_s[name] / cpu_s["count"], MAX_ALL_ROWS_RATIO),
+            report(f"all {name}, MiB of memory", max(each[name].memory_mib for each in costs), MAX_MEMORY_MIB),
+        ]
     if has_tenfold:
         large = cost_of(folder, VIZCTL, "export", "--force", target, "--file", large_run)
         results += [
