@@ -1,6 +1,7 @@
 """The files in ``deploy/`` match the options, ports and timeouts of the daemon."""
 
 import importlib.util
+import json
 import os
 import re
 import shutil
@@ -204,6 +205,11 @@ class Container(SynchronousTestCase):
         of_wheel = {"vizd", "twisted", "setup.cfg", "pyproject.toml", "README.md", "LICENSE"}
         self.assertEqual(included, {*of_wheel, "constraints.txt"})
         self.assertEqual((DEPLOY / ".containerignore").read_text(), text, "for --ignorefile of earlier instructions")
+
+    def test_vizctl_is_on_the_path(self) -> None:
+        [entry_point] = self.values("ENTRYPOINT")
+        programs = Path(json.loads(entry_point)[0]).parent
+        self.assertIn(f"ln -s {programs}/vizctl /usr/local/bin/", self.values("RUN"))
 
     def test_its_health_check_exists(self) -> None:
         [check] = self.values("HEALTHCHECK")

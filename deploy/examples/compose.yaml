@@ -1,7 +1,7 @@
 # norikv-vizd with Docker Compose or Podman Compose, in a clone of the repository. It watches the nodes of NoriKV's own
 # compose file, which has to run first (docs/howto/watching.md):
 #
-#     docker compose -f deploy/examples/compose.yaml up --build --detach
+#     cd deploy/examples && docker compose up --build --detach
 #
 # NoriKV's own compose file publishes the ports 9090 and 9091 for the metrics of its nodes. So the daemon has others
 # here: the page is at http://localhost:9190/, and nodes outside of this file connect to port 9191.
@@ -19,8 +19,8 @@ services:
     environment:
       # Every process of the host, and every container in the two networks below, can read, publish, silence and forget.
       VIZD_ALLOW_ANONYMOUS: "true"
-      # As --watch: the services of NoriKV's compose file.
-      VIZD_WATCH: node1,node2,node3
+      # As --watch: the services of NoriKV's compose file. Set NORIKV_NODES and NORIKV_NETWORK in a file .env here.
+      VIZD_WATCH: ${NORIKV_NODES:-node1,node2,node3}
       VIZD_DATA_DIR: /var/lib/norikv-vizd
       VIZD_BUFFER_MB: "512"
       # The name of this service, for HTTP clients in other containers.
@@ -43,7 +43,8 @@ networks:
   # Containers of another compose project reach the daemon as vizd:9091 in this network.
   default:
     name: norikv-vizd
-  # The network of the nodes. Compose puts the name of their directory before "norikv-cluster".
+  # The network of the nodes, in which they reach the daemon as vizd:9091. Compose puts the name of their directory
+  # before "norikv-cluster".
   norikv:
     external: true
     name: ${NORIKV_NETWORK:-nori_norikv-cluster}

@@ -106,9 +106,14 @@ class ContainerTests(CheckCase):
             is_on_loopback = all(port.startswith("127.0.0.1:") for port in re.findall(r"-p (\S+)", command))
             self.assertEqual("VIZD_ALLOW_ANONYMOUS" in variables, is_on_loopback, command)
 
-    def test_the_compose_file_is_valid(self) -> None:
+    def test_the_compose_file_is_valid_also_with_the_tokens_of_the_manual(self) -> None:
         service = yaml.safe_load((DEPLOY / "examples" / "compose.yaml").read_text())["services"]["vizd"]
-        self.assertEqual(self.check(self.image | service["environment"]), VALID)
+        variables = self.image | service["environment"]
+        [default_nodes] = re.findall(r"^\$\{NORIKV_NODES:-(.*)\}$", variables["VIZD_WATCH"])
+        variables["VIZD_WATCH"] = default_nodes
+        self.assertEqual(self.check(variables), VALID)
+        [override] = re.findall(r"```yaml\n(services:\n  vizd:.*?)```", manual(), re.DOTALL)
+        self.assertEqual(self.check(variables | yaml.safe_load(override)["services"]["vizd"]["environment"]), VALID)
 
     def test_the_kubernetes_file_is_valid(self) -> None:
         _, workload = yaml.safe_load_all((DEPLOY / "examples" / "kubernetes.yaml").read_text())
