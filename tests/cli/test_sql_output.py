@@ -51,7 +51,9 @@ class SavedQueryTests(SqlCase):
     def test_each_result_is_printed(self) -> None:
         query = f"CREATE TABLE t AS {SLOWEST}; FROM t; SET threads = 1; PIVOT nodes ON node USING count(*) LIMIT 0;"
         self.assertEqual(self.printed("--csv", query), "\ufeffms\n500\nname,run,'1,'2\n")
-        self.assertEqual(self.printed("SELECT 1 AS a; SELECT 2 AS b").split(), ["a", "1", "b", "2"])
+        self.assertEqual(
+            self.printed("SELECT 1 AS a; /* ; */ ; SELECT len('é;') AS b; -- done").split(), ["a", "1", "b", "2"]
+        )
 
 
 class ValueTests(SqlCase):

@@ -130,7 +130,7 @@ class Database:
         statements = self._connection.extract_statements(query)
         for number, statement in enumerate(statements, 1):
             with progress_bar():
-                relation = await self._in_thread(partial(self._connection.sql, statement))
+                relation = await self._in_thread(partial(self._connection.sql, _bare_text(statement)))
             is_report = statement.type != duckdb.StatementType.SELECT and relation.columns in (["Success"], ["Count"])
             if not is_report or number == len(statements):
                 yield Result(self, relation)
@@ -238,6 +238,16 @@ class Result:
             await self._database.execute(relation.sql_query())
         async for rows in self._database.batches(size):
             yield rows
+
+
+def _bare_text(statement: duckdb.Statement) -> str:
+    """Return a statement without the semicolons and comments at its end, which are invalid in a subquery."""
+    text = statement.query.encode()
+    for offset, token_type in reversed(duckdb.tokenize(statement.query)):
+        if token_type != duckdb.token_type.comment and not text.startswith(b";", offset):
+            break
+        text = text[:offset]
+    return text.decode()
 
 
 def _kind_of(table: str) -> str:
