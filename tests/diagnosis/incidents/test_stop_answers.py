@@ -24,8 +24,8 @@ from vizd.sim.model import context
 from vizd.sim.scenarios.probes import report_probes_and_counters
 
 CONDITIONS = (
-    'To restart a node of NoriKV, have all repairs of "Prepare NoriKV" in the manual, send SIGTERM and not SIGINT, and'
-    " keep the data directory."
+    'NoriKV can lose keys in a restart. Have all repairs of "Prepare NoriKV" in the manual, stay below its limit of'
+    " missed writes, send SIGTERM and not SIGINT, and keep the data directory."
 )
 
 

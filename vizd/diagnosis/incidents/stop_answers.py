@@ -34,8 +34,8 @@ _LOSS_RULES = ("writes-lost", "flush-unfinished", _MISSED_RULE)
 _MAX_OBSTACLES_WITH_ADVICE = 3
 _SILENCE_WARNING = "The whole cluster is silenced, so somebody may be about to stop other nodes: check that first."
 _RESTART_CONDITIONS = (
-    'To restart a node of NoriKV, have all repairs of "Prepare NoriKV" in the manual, send SIGTERM and not SIGINT, and'
-    " keep the data directory."
+    'NoriKV can lose keys in a restart. Have all repairs of "Prepare NoriKV" in the manual, stay below its limit of'
+    " missed writes, send SIGTERM and not SIGINT, and keep the data directory."
 )
 _FREE_SPACE = "Free disk space on {node} first: with a full disk, NoriKV does not start again."
 _STOP_OF_CAUSE = (
