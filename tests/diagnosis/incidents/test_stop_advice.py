@@ -163,6 +163,12 @@ class FullDiskTests(AdviceTests):
         self.assertRegex(answer["reason"], "^The other replicas work")
         self.assertIn("Free disk space on node 3 first", advice_of(answer))
 
+    def test_so_does_the_advice_to_start_it(self) -> None:
+        self.cluster.kill(3)
+        self.cluster.wait(30)
+        self.assertRegex(advice_of(self.ask(1)), "^Free disk space on node 3 first.* Start node 3 first.$")
+        self.assertRegex(advice_of(self.ask(3)), "^Free disk space on node 3 first")
+
 
 class MissedWritesTests(AdviceTests):
     def setUp(self) -> None:

@@ -7,21 +7,21 @@ from typing import cast
 
 from vizd.diagnosis.findings.fold import Insight
 from vizd.diagnosis.findings.rules.missed_writes import Replica, short_replicas
+from vizd.diagnosis.incidents.announced_stops import AnnouncedStops
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.incidents.text.advice import action_against
+from vizd.diagnosis.incidents.text.node_advice import free_space_texts
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.restarts import restarts_before
 from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
-from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, FINAL, SILENCE_AS_STOP_MS, UNSETTLED, Obstacle
+from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, FINAL, UNSETTLED, Obstacle
 from vizd.diagnosis.verdicts.stops.open_shards import open_anywhere, open_on
 from vizd.diagnosis.verdicts.stops.replica_checks import EvidenceChecks, StatusChecks
 from vizd.diagnosis.verdicts.stops.sample import Sample
 from vizd.diagnosis.verdicts.stops.stop_judge import Blame, Judgement, StopJudge
-from vizd.diagnosis.verdicts.storage.disk_probes import FULL
 from vizd.messages.incidents import Advice
 from vizd.messages.stops import ANSWERS, NodeStopAnswer, OkToStop, OpenShards, StopAnswer
-from vizd.state.silences import Silence
 
 __all__ = ["StopAnswers"]
 
@@ -37,7 +37,6 @@ _RESTART_CONDITIONS = (
     'NoriKV can lose keys in a restart. Have all repairs of "Prepare NoriKV" in the manual, stay below its limit of'
     " missed writes, send SIGTERM and not SIGINT, and keep the data directory."
 )
-_FREE_SPACE = "Free disk space on {node} first: with a full disk, NoriKV does not start again."
 _STOP_OF_CAUSE = (
     "If {node} [causes|cause] this, as by a slow link, stopping [it|them] can help: the other replicas have"
     " caught up, and are a majority. If another node causes it, this stop makes it worse."
@@ -83,6 +82,7 @@ class StopAnswers:
             checks = StatusChecks(cluster, {node for node in impaired if node is not None})
         self._checks = checks
         self._judge = StopJudge(cluster, checks)
+        self._announced = AnnouncedStops(present.silences, checks, self._at_ms)
         self._of_members: dict[int, StopAnswer] = {}
         self._unchecked_of_members: set[int] = set()
 
@@ -173,7 +173,7 @@ class StopAnswers:
         losses += [self._missed[node, shard] for node, shard in sorted(missed) if node not in nodes]
         answer = self._refusal(nodes, judgement) if judgement.blames else self._permission(nodes, judgement.unchecked)
         texts = action_against(self._cluster, conflicts + losses)
-        # Only the stop of the nodes that differ lacks this obstacle. A restart of them would not help.
+        # The nodes that differ may be stopped, but a restart of them would not help.
         if len(self._judge.nodes_by_stated_voters) > 1 and Obstacle.VOTERS_DIFFER not in judgement.blames:
             texts.append(f"{self._sentence(Obstacle.VOTERS_DIFFER.reason, Blame())} {Obstacle.VOTERS_DIFFER.advice}")
         answer["advice"][:0] = [Advice(text=text) for text in texts]
@@ -199,20 +199,9 @@ class StopAnswers:
 
     def _blame_silenced_nodes(self, nodes: Set[int], judgement: Judgement) -> None:
         """Add an obstacle if the stop would not be allowed together with those that new silences announce."""
-        silenced = {node for silence in self._present.silences for node in silence.nodes}
-        # Otherwise two operators who silence before they ask would wait for each other.
-        if nodes <= silenced:
-            return
-        announced = set[int]().union(*map(self._announced_stops, self._present.silences))
-        blame = self._judge.judge_beside(nodes, announced - nodes)
+        blame = self._judge.judge_beside(nodes, self._announced.beside(nodes))
         if blame.shards:
             judgement.blames[Obstacle.SILENCED] = blame
-
-    def _announced_stops(self, silence: Silence) -> set[int]:
-        """Return the nodes whose stop a silence counts as."""
-        if self._at_ms - silence.from_ms >= SILENCE_AS_STOP_MS:
-            return set()
-        return {node for node in silence.nodes if not self._checks.has_restarted_since(node, silence.from_ms)}
 
     def _refusal(self, nodes: Set[int], judgement: Judgement) -> StopAnswer:
         blames = judgement.blames
@@ -234,6 +223,8 @@ class StopAnswers:
             further = obstacles[1:_MAX_OBSTACLES_WITH_ADVICE]
             advised += [obstacle for obstacle in further if obstacle in FAULTS or obstacle is Obstacle.MOVING]
         texts = [self._sentence(obstacle.advice, blames[obstacle]) for obstacle in advised if obstacle.advice]
+        if Obstacle.ENDED in advised:
+            texts[:0] = free_space_texts(self._cluster, blames[Obstacle.ENDED].nodes)
         answer["advice"] = [Advice(text=text) for text in dict.fromkeys(texts)]
         return answer
 
@@ -263,8 +254,7 @@ class StopAnswers:
         return "; ".join(self._labels.clause(f"{{node}} [states|state] {number}", nodes) for number, nodes in stated)
 
     def _silence_text(self, blame: Blame) -> str:
-        """Return the oldest silence that counts as the stop of a blamed node."""
-        silence = next(each for each in self._present.silences if blame.nodes & self._announced_stops(each))
+        silence = self._announced.oldest_for(blame.nodes)
         owner = f" by {silence.by}" if silence.by else ""
         reason = f" ({silence.reason})" if silence.reason else ""
         return f"the silence of {self._labels.text(silence.nodes)}{owner}{reason}"
@@ -290,18 +280,15 @@ class StopAnswers:
         answer = self._yes(template, Blame(set(nodes)), unchecked)
         answer["leads"] = leads
 
-        awaiting_stop = [(silence, self._awaiting_stop(silence) - nodes) for silence in self._present.silences]
-        silences = [silence for silence, others in awaiting_stop if others or not silence.nodes]
+        silences = self._announced.to_mention(nodes)
         answer["silences"] = [self._present.describe_silence(silence) for silence in silences]
-        silenced = set[int]().union(*(others for _, others in awaiting_stop))
+        silenced = set[int]().union(*silences.values())
         if silenced:
             warning = "{node} [is|are] silenced, so somebody may be about to stop [it|them]: check that first"
             answer["advice"] = [Advice(text=self._sentence(warning, Blame(silenced)))]
         elif silences:
             answer["advice"] = [Advice(text=_SILENCE_WARNING)]
-        full = {node for node in nodes if self._cluster.shards.disks.probes.state(node) == FULL}
-        if full:
-            answer["advice"].insert(0, Advice(text=self._sentence(_FREE_SPACE, Blame(full))))
+        answer["advice"][:0] = [Advice(text=text) for text in free_space_texts(self._cluster, nodes)]
         if not have_ended:
             answer["advice"].append(Advice(text=_RESTART_CONDITIONS))
         return answer
@@ -310,10 +297,6 @@ class StopAnswers:
         if unchecked:
             template += shard_count("; in {shards}, nothing shows whether all replicas have caught up", len(unchecked))
         return {**_plain("yes", self._sentence(template, blame)), "unchecked": len(unchecked)}
-
-    def _awaiting_stop(self, silence: Silence) -> set[int]:
-        """Return the nodes of a silence, without those that have restarted since it began, and work again."""
-        return {node for node in silence.nodes if not self._checks.is_back_since(node, silence.from_ms)}
 
 
 def _plain(answer: str, reason: str) -> StopAnswer:
