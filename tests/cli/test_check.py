@@ -3,11 +3,12 @@
 from typing import Any
 
 from tests.support.events.decoded import window_event
-from tests.support.folds.logged_cluster import HOUR_MS, START_MS, LoggedCluster
+from tests.support.folds.fsyncing_cluster import Cluster
+from tests.support.folds.logged_cluster import START_MS
 from tests.support.folds.windows import mark
 from tests.support.grpc.server import Node
 from tests.support.paths import ROOT
-from tests.support.processes.vizctl import FileCase, VizctlCase
+from tests.support.processes.vizctl import FileCase, VizctlCase, run_in_terminal
 from tests.support.sim.daemon import Simulation
 from tests.support.web.served_log import exported, without_folds
 from vizd.diagnosis.incidents.history.store import IncidentStore
@@ -16,37 +17,6 @@ from vizd.sim.scenarios import SCENARIOS
 from vizd.wire.vizd_pb2 import VizEvent
 
 PASS, FAIL, UNKNOWN = 0, 1, 3
-
-
-class Cluster(LoggedCluster):
-    """Three nodes without shards, which send an fsync each second."""
-
-    def __init__(self, max_age_ms: int = HOUR_MS) -> None:
-        super().__init__(max_age_ms)
-        self.processes = {1: 1, 2: 1, 3: 1}
-        self.fsync_ms = dict.fromkeys(self.processes, 1)
-        self.connect(*self.processes)
-        self.work(10)
-
-    def work(self, seconds: int) -> None:
-        for _ in range(seconds):
-            events = [
-                window_event("Wal.Fsync", node, ts=self.now_ms, node=node, ms=self.fsync_ms[node])
-                for node in self.processes
-            ]
-            marks = [mark(node, process, events=1) for node, process in self.processes.items()]
-            self.happen(events, *marks, length_ms=1_000)
-
-    def stop(self, *nodes: int, end: str = "closed") -> None:
-        self.happen([], *(mark(node, self.processes.pop(node), connected=False, end=end) for node in nodes))
-
-    def die(self, node: int) -> None:
-        del self.processes[node]
-        self.kill(node)
-
-    def come_back(self, node: int) -> None:
-        self.processes[node] = 2
-        self.restart(node)
 
 
 class CheckCase(FileCase):
@@ -61,40 +31,58 @@ class CheckCase(FileCase):
         return doubt
 
 
-class IncidentTests(CheckCase):
+class ProblemTests(CheckCase):
     def test_a_healthy_run_passes_if_it_has_enough_nodes(self) -> None:
         self.check(PASS, Cluster(), "--expect-nodes", "3")
         self.assertEqual(self.doubt(Cluster(), "--expect-nodes", "4"), "Only 3 of 4 nodes sent events.")
 
-    def test_a_problem_that_is_over_is_printed_once_unless_it_is_allowed_or_outside_the_range(self) -> None:
+    def test_a_problem_that_is_over_fails_unless_it_is_allowed_or_outside_the_range(self) -> None:
         cluster = Cluster()
         cluster.die(2)
         cluster.work(5)
         cluster.come_back(2)
         cluster.work(20)
         path = self.saved(exported(cluster.log, cluster.folds))
-        problem, result = self.vizctl("check", "--file", path, status=FAIL).stdout.splitlines()
-        self.assertRegex(problem, r"^critical 2025-12-06T05:46:50\.\d+Z  Node 2 .* Cause: node-dead\.$")
-        self.assertRegex(result, "^FAIL: 1 problem, 0 doubts; 3 nodes from ")
+        crash, death, _, result = self.vizctl("check", "--file", path, status=FAIL).stdout.splitlines()
+        self.assertEqual(crash, "warning  2025-12-06T05:46:50.100Z  node-2 has ended without a leave. [crash]")
+        self.assertEqual(death, "critical 2025-12-06T05:46:50.100Z  node-2 was confirmed dead. [node-dead]")
+        self.assertRegex(result, "^FAIL: 3 problems, 0 doubts; 3 nodes from ")
+        *allowed, result = self.vizctl("check", "--file", path, "--allow", "node-dead:node-2").stdout.splitlines()
+        self.assertEqual(allowed[0], crash.replace("warning", "allowed"))
+        self.assertRegex(result, "^PASS: 0 problems, 0 doubts, 3 allowed; ")
+        self.assertIn("'db' is not a member", self.trouble("check", "--file", path, "--allow", "crash:db", status=3))
         self.check(FAIL, cluster, "--allow", "fsync-slow")
         self.check(PASS, cluster, "--allow", "fsync-slow", "--allow", "node-dead")
         self.check(PASS, cluster, "--from", "-5s")
         self.check(PASS, cluster, "--to", str(START_MS + 9_000))
-        # The allowed incident is still open, and must not excuse a further death.
-        cluster.stop(2)
-        self.assertIn("no data comes from node 2", self.doubt(cluster, "--allow", "node-dead"))
+        cluster.stop(3)
+        self.assertIn("no data comes from node 3", self.doubt(cluster, "--allow", "node-dead:2"))
 
-    def test_an_allowed_incident_fails_if_shards_stopped(self) -> None:
-        content = (ROOT / "tests/released/3.1.0/outages/incident.viz").read_bytes()
-        self.assertEqual(len(self.check(FAIL, content, "--allow", "node-dead")["problems"]), 2)
+    def test_nothing_excepts_stopped_shards(self) -> None:
+        path = str(ROOT / "tests/released/3.1.0/outages/incident.viz")
+        rules = ("node-dead", "cluster-silent", "shard-without-majority", "shard-without-leader", "shard-at-risk")
+        options = ("check", "--file", path, *(f"--allow={rule}" for rule in rules))
+        [result] = self.printed_json(*options, status=FAIL)
+        self.assertEqual(len(result["problems"]), 14)
+        self.assertEqual({problem["rule"] for problem in result["problems"]}, set(rules[2:4]))
 
-    def test_a_node_that_stays_away_is_no_doubt_only_if_its_incident_is_allowed(self) -> None:
+    def test_ten_problems_of_a_rule_are_printed_and_the_others_counted(self) -> None:
+        cluster = Cluster()
+        for _ in range(13):
+            cluster.come_back(2)
+        printed = self.vizctl("check", "--file", self.saved(exported(cluster.log, cluster.folds)), status=FAIL).stdout
+        *named, others = [line for line in printed.splitlines() if line.endswith("[crash]")]
+        self.assertEqual((len(named), others.split("  ")[-1]), (10, "And 3 more. [crash]"))
+
+    def test_a_node_that_stays_away_is_no_doubt_only_if_that_is_allowed(self) -> None:
         cluster = Cluster()
         cluster.stop(2)
         cluster.work(12)
-        [problem] = self.check(FAIL, cluster)["problems"]
-        self.assertEqual(problem["severity"], "warning")
-        self.check(PASS, cluster, "--allow", problem["cause"])
+        problems = self.check(FAIL, cluster)["problems"]
+        self.assertEqual([(each["rule"], each["severity"]) for each in problems], [
+            ("crash", "warning"), ("node-silent", "warning"),
+        ])  # fmt: skip
+        self.check(PASS, cluster, "--allow", "node-silent")
         self.assertIn("no data comes from node 2", self.doubt(cluster, "--fail-on", "critical"))
 
     def test_an_allowed_slow_disk_does_not_excuse_the_freeze_of_its_node(self) -> None:
@@ -102,7 +90,7 @@ class IncidentTests(CheckCase):
         cluster.fsync_ms[2] = 400
         cluster.work(40)
         [problem] = self.check(FAIL, cluster)["problems"]
-        self.assertEqual(problem["cause"], "fsync-slow")
+        self.assertEqual(problem["rule"], "fsync-slow")
         self.check(PASS, cluster, "--allow", "fsync-slow")
         del cluster.processes[2]
         cluster.work(5)
@@ -111,11 +99,12 @@ class IncidentTests(CheckCase):
 
 
 class DoubtTests(CheckCase):
-    def test_a_node_that_has_just_died_is_a_doubt_until_it_returns(self) -> None:
+    def test_a_node_that_has_just_disconnected_is_a_doubt_until_it_reconnects(self) -> None:
         cluster = Cluster()
         cluster.stop(2)
         self.assertEqual(self.doubt(cluster), "At the end, no data comes from node 2.")
-        cluster.come_back(2)
+        cluster.processes[2] = 1
+        cluster.connect(2)
         cluster.work(3)
         self.check(PASS, cluster)
 
@@ -131,7 +120,9 @@ class DoubtTests(CheckCase):
         cluster.happen([], mark(1, lost=4))
         cluster.work(2)
         self.assertIn("4 events of node-1", self.doubt(cluster, "--fail-on", "critical"))
-        self.assertEqual(len(self.check(FAIL, cluster)["doubts"]), 1)
+        self.assertIn("4 events of node-1", self.doubt(cluster, "--allow", "node-lossy"))
+        cluster.die(2)
+        self.assertEqual(len(self.check(FAIL, cluster)["doubts"]), 2)
 
     def test_a_deleted_start_needs_from_but_a_chosen_one_does_not(self) -> None:
         cluster = Cluster(max_age_ms=20_000)
@@ -198,7 +189,7 @@ class ShutdownTests(CheckCase):
 
 
 class ScenarioTests(CheckCase):
-    def test_healthy_scenarios_pass_and_all_others_fail(self) -> None:
+    def test_healthy_scenarios_pass_and_no_other_does(self) -> None:
         for name in SCENARIOS:
             is_healthy = name in ("healthy", "batch-job", "shard-move")
             # A node loses events only if its buffer is full.
@@ -206,8 +197,10 @@ class ScenarioTests(CheckCase):
             for _ in range(8 if is_healthy else 180):
                 if simulation.run(5).insight.findings():
                     break
+            rules = {finding.rule for finding in simulation.insight.findings()}
+            status = UNKNOWN if rules <= {"node-lossy", "daemon-late", "watch-failing"} else FAIL
             with self.subTest(name):
-                self.check(PASS if is_healthy else FAIL, simulation.end(), "--expect-nodes", "5")
+                self.check(PASS if is_healthy else status, simulation.end(), "--expect-nodes", "5")
 
 
 class DaemonTests(VizctlCase):
@@ -234,3 +227,11 @@ class DaemonTests(VizctlCase):
         self.daemon.wait_for_stats(lambda stats: stats["total_events_received"])
         done = self.vizctl("--url", self.url, "check", "--fail-on", "critical", status=UNKNOWN)
         self.assertIn("no data comes from one", done.stdout)
+
+    def test_a_terminal_shows_what_is_awaited(self) -> None:
+        node = self.daemon.publisher(1, "db")
+        self.addCleanup(node.close)
+        node.send([VizEvent(lsm={"node": 1, "disk_probe": {"ms": 1}})])
+        node.wait_stored()
+        printed = run_in_terminal(120, "--url", self.url, "check")
+        self.assertRegex(printed, r"(?s)waiting up to a minute: A fault of the last seconds .*PASS")

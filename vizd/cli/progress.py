@@ -7,11 +7,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from rich.console import Console
+from rich.live import Live
 from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
+from rich.text import Text
 
 from vizd.cli.output import is_real_terminal
+from vizd.util.printable import escape_unprintable
 
-__all__ = ["UpdateProgress", "progress_bar"]
+__all__ = ["UpdateProgress", "progress_bar", "status_line"]
 
 UpdateProgress = Callable[[int, int, int], None]
 """Moves the bar. Its arguments are the time that the command has reached, and the start and the end of the whole span.
@@ -36,3 +39,14 @@ def progress_bar(is_enabled: bool = True) -> Iterator[UpdateProgress]:
             progress.update(task, completed=at_ms - from_ms, total=span_ms)
 
         yield update
+
+
+@contextmanager
+def status_line() -> Iterator[Callable[[str], None]]:
+    """Yield a function that shows a text in place of the previous one, if standard error is a terminal."""
+    console = Console(stderr=True)
+    if not is_real_terminal(console):
+        yield lambda text: None
+        return
+    with Live(console=console, transient=True, auto_refresh=False, redirect_stdout=False) as live:
+        yield lambda text: live.update(Text(escape_unprintable(text), style="dim"), refresh=True)

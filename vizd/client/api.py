@@ -19,6 +19,7 @@ from vizd.client.address import Address, Token
 from vizd.client.http_client import HttpClient, Parameters, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
+from vizd.messages.runs import RunResult
 from vizd.messages.stops import OkToStop, OpenShards
 
 __all__ = ["Api", "request_compactions"]
@@ -270,6 +271,18 @@ class Api:
 async def request_compactions(api: Api, from_ms: int) -> dict[str, Any]:
     """Return ``/api/storage`` with the compactions since a time. Unlike the methods of ``Api``, this is not public."""
     return await api._http.get_map("/api/storage", {"from": from_ms, "kinds": "compaction", "limit": _MAX_SPANS})
+
+
+async def request_check(api: Api, parameters: Parameters) -> AsyncGenerator[RunResult]:
+    """Yield the items of ``/api/check``. The last one has nothing pending. This is not public either."""
+    path = "/api/check"
+    is_complete = False
+    async with aclosing(api._http.get_items(path, parameters)) as items:
+        async for item in items:
+            is_complete = not item["pending"]
+            yield cast(RunResult, item)
+    if not is_complete:
+        raise incomplete_error(api._http.url(path))
 
 
 def _incident_path(incident_id: str) -> str:

@@ -19,7 +19,7 @@ __all__ = ["COSTLY_PATH", "MAX_WAIT_S", "HttpClient", "Parameters", "decode_map"
 _MIB = 1024 * 1024
 _MAX_REFUSAL_BYTES = 64 * 1024
 """Reading a refusal stops after this size. Only another server than the daemon sends such a large one."""
-COSTLY_PATH = re.compile(r"/api/(history|export|state|shards|storage.*|incidents/[^/]*/file)")
+COSTLY_PATH = re.compile(r"/api/(check|history|export|state|shards|storage.*|incidents/[^/]*/file)")
 """The paths whose requests can wait in a queue of the daemon, which sends nothing meanwhile."""
 MAX_WAIT_S = 600
 """Such a wait ends after this time even if the daemon is alive, because the connection may have broken unnoticed."""

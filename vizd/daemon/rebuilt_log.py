@@ -5,7 +5,7 @@ each event. The index of the file, if it has one, is not used.
 """
 
 import hashlib
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
 
 from vizd.daemon.file_content import FileContent, Steps
@@ -15,6 +15,7 @@ from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.pages import SealedWindow, UnpackedCache
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.folds import Folds
+from vizd.incident_file.blocks import WindowAt
 from vizd.incident_file.chunks import NotAnIncident, PackedChunk
 from vizd.incident_file.decoded_size import decoded_bytes
 from vizd.incident_file.inferred import FileCoverage, FileEvent, FileWindow, InferredWindows
@@ -139,9 +140,9 @@ class _LogBuilder:
         self._block_start = self._position
 
 
-def _sealed_windows(block: Block, unpacked: UnpackedCache) -> Callable[[int], Window]:
+def _sealed_windows(block: Block, unpacked: UnpackedCache) -> WindowAt:
     """Return a function that returns a window of ``block`` by its index."""
-    return lambda index: SealedWindow(block, index, block.events, unpacked)
+    return lambda index, _needs_events: SealedWindow(block, index, block.events, unpacked)
 
 
 class _WindowReader:

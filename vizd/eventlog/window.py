@@ -412,11 +412,13 @@ class PageLimits:
     :ivar windows: the number of windows in the page.
     :ivar scanned: the number of windows that are checked, whether they are wanted or not.
     :ivar memory_bytes: the size of the windows in the page.
+    :ivar needs_events: if it is false, the windows may have only their times and marks, which can be much quicker.
     """
 
     windows: int = 100
     scanned: int = 2_000
     memory_bytes: int = 256 * 1024
+    needs_events: bool = True
 
 
 @dataclass(frozen=True, slots=True)

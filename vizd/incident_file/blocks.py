@@ -7,7 +7,7 @@ index when the file is loaded. The chunks stay compressed until a window is read
 from array import array
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from typing import Any
 
 import msgspec
@@ -22,8 +22,9 @@ from vizd.incident_file.stored import Index
 
 __all__ = ["OpenBlock", "Unpack", "WindowAt"]
 
-WindowAt = Callable[[int], Window]
-"""Returns the window with this index in one block. It raises ``ValueError`` if the window is damaged."""
+WindowAt = Callable[[int, bool], Window]
+"""Returns the window with this index in one block; its second argument is ``PageLimits.needs_events``. It raises
+``ValueError`` if the window is damaged."""
 Unpack = Callable[[], WindowAt]
 """Decompresses one block. It raises ``ValueError`` if the block is damaged."""
 
@@ -43,6 +44,7 @@ class _Events(msgspec.Struct):
 
 
 _decode_event = msgspec.msgpack.Decoder(dict[str, Any]).decode
+_decode_marks = msgspec.msgpack.Decoder(list[PublisherMark]).decode
 _encode_json = msgspec.json.Encoder().encode
 
 
@@ -130,7 +132,7 @@ class _UnpackedBlock:
         self._facet_indexes = _split_list(index.indexes)
         self._skipped = index.skipped
         self._marks = _split_list(index.marks)
-        self._events_by_start = {item.window_start: item.events for chunk in chunks for item in chunk.items(_Events)}
+        self._chunks = chunks
         facet_rows = _split_list(index.facets)
 
         @cache
@@ -140,16 +142,20 @@ class _UnpackedBlock:
 
         self._facet_at = facet_at
 
-    def window(self, index: int) -> Window:
+    @cached_property
+    def _events_by_start(self) -> dict[int | None, list[msgspec.Raw]]:
+        return {item.window_start: item.events for chunk in self._chunks for item in chunk.items(_Events)}
+
+    def window(self, index: int, needs_events: bool) -> Window:
         """Return the window with this index in the block.
 
         :raises ValueError: it is damaged.
         """
         try:
-            draft = self._draft(index)
+            draft = self._draft(index) if needs_events else self._draft_without_events(index)
         except (LookupError, TypeError) as error:
             raise ValueError(f"a window cannot be read: {error!r}") from None
-        if self._skipped:
+        if self._skipped and needs_events:
             draft = replace(draft, skipped=draft.skipped + self._skipped[index])
         before = self._header.position(index - 1)
         window = Window(before.seq + 1, draft.opened_ms, origin="", draft=draft, events_before=before.total_events)
@@ -167,8 +173,14 @@ class _UnpackedBlock:
             length_ms=end_ms - start_ms,
             facets=list(map(self._facet_at, facet_indexes)),
             fragments=list(map(_encode_json, map(_decode_event, packed_events))),
-            marks=msgspec.msgpack.decode(self._marks[index], type=list[PublisherMark]),
+            marks=_decode_marks(self._marks[index]),
         )
+
+    def _draft_without_events(self, index: int) -> WindowDraft:
+        start_ms, end_ms = self._header.bounds(index)
+        event_count = self._header.position(index).total_events - self._header.position(index - 1).total_events
+        marks = _decode_marks(self._marks[index])
+        return WindowDraft(start_ms, end_ms - start_ms, facets=(), fragments=(), marks=marks, skipped=event_count)
 
 
 def _split_list(packed: msgspec.Raw) -> list[msgspec.Raw]:

@@ -45,6 +45,7 @@ class _GrowingPage:
         self.position = position
         self.windows: list[Window] = []
         self.scan_room = limits.scanned
+        self.needs_events = limits.needs_events
         self._room_bytes = limits.memory_bytes
         self._max_windows = limits.windows
 
@@ -142,10 +143,10 @@ class FileLog(BaseLog):
         """Add the state at a position."""
         insort(self._keyframes, keyframe, key=_seq_of)
 
-    def windows(self, position: Position, stop: Position) -> Iterator[Window]:
+    def windows(self, position: Position, stop: Position, limits: PageLimits | None = None) -> Iterator[Window]:
         """Yield the readable windows between two positions."""
         while position.seq < min(stop.seq, self.head.seq):
-            page = self._read_page(position, stop, wanted=lambda _: True, limits=PageLimits())
+            page = self._read_page(position, stop, wanted=lambda _: True, limits=limits or PageLimits())
             yield from page.windows
             position = page.position
 
@@ -246,7 +247,7 @@ class FileLog(BaseLog):
                 if wanted(_summary_of(header, index)):
                     # A block is unpacked only for a window that is wanted.
                     window_at = self._unpack_cached(block)
-                    page.add(window_at(index))
+                    page.add(window_at(index, page.needs_events))
                     if page.is_full:
                         return
         page.position = header.position(end_index - 1)

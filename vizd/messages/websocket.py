@@ -18,6 +18,7 @@ __all__ = [
     "Error",
     "Event",
     "FileInfo",
+    "FindingSubject",
     "FindingUpdate",
     "FromDaemon",
     "Gap",
@@ -165,7 +166,7 @@ class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
     unrecorded: Annotated[list[Unrecorded], IF_SET, "the times within the log of which the daemon has no record"] = []
 
 
-class _FindingSubject(TypedDict):
+class FindingSubject(TypedDict):
     """The keys that this daemon sends in ``FindingUpdate.subject``. A client accepts any."""
 
     node: NotRequired[U32]
@@ -182,7 +183,7 @@ class FindingUpdate(_Message, tag="finding", frozen=True, kw_only=True):
     id: Annotated[str, Format.FINDING_ID, "identifies the finding from its opening to its closing"]
     rule: Annotated[str, Format.RULE, "the rule that has detected the problem"]
     severity: Annotated[str, Format.SEVERITY]
-    subject: Annotated[dict[str, Any], _FindingSubject, "the affected shard or node"]
+    subject: Annotated[dict[str, Any], FindingSubject, "the affected shard or node"]
     first_ms: Annotated[Ms, "when the problem began"]
     last_ms: Annotated[Ms, "open: the time of this version; closed: when the problem ended"]
     open: Annotated[bool, "false: the problem has ended"]

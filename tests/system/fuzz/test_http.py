@@ -15,7 +15,7 @@ PATHS = (
     "/api/insight", "/api/incidents", "/api/reachability", "/api/copies", "/api/spares", "/api/shards",
     "/api/storage", "/api/storage/fsyncs", "/api/storage/heat", "/api/openapi.json", "/api/asyncapi.json",
     "/api/operator", "/api/silences", "/api/silences/1", "/api/incidents/x.1/acknowledgement", "/api/nodes/1",
-    "/api/ok-to-stop", "/api/open-shards", "/ws/events", "/nowhere", "/../etc/passwd", "*", "",
+    "/api/ok-to-stop", "/api/open-shards", "/api/check", "/ws/events", "/nowhere", "/../etc/passwd", "*", "",
 )  # fmt: skip
 METHODS = ("GET", "GET", "GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "TRACE", "CONNECT", "NONSENSE", "get")
 NAMES = (

@@ -30,7 +30,7 @@ checks.positive_data_acceptance.expected-statuses = ["200", "400", "503"]
 
 # These name an incident or nodes, which may be unknown.
 [[operations]]
-include-path = ["/api/notifications", "/api/ok-to-stop", "/api/open-shards"]
+include-path = ["/api/check", "/api/notifications", "/api/ok-to-stop", "/api/open-shards"]
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "404", "503"]
 
 [[operations]]

@@ -7,7 +7,7 @@ It has no clock, and does not open findings itself. ``rules/two_processes.py`` i
 
 from collections.abc import Container, Hashable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from vizd.diagnosis.findings.cases import Cases
 from vizd.diagnosis.findings.finding import FindingStore
@@ -21,7 +21,17 @@ from vizd.diagnosis.verdicts.storage.spans import SpanChange
 from vizd.eventlog.marks import PublisherMark
 from vizd.state.snapshots import CopiedDict
 
-__all__ = ["Guidance", "NodeRule", "Rule", "Subjects", "Threshold", "Wording", "after_s", "is_engine_stopped"]
+__all__ = [
+    "Guidance",
+    "NodeRule",
+    "Rule",
+    "Subjects",
+    "Suspect",
+    "Threshold",
+    "Wording",
+    "after_s",
+    "is_engine_stopped",
+]
 
 
 class Subjects[K: Hashable, V](CopiedDict[K, V]):
@@ -113,6 +123,14 @@ class Guidance:
     event_types: str = ""
 
 
+class Suspect(NamedTuple):
+    """A subject that has no case yet. ``since_ms`` is when its fault may have begun, and ``detail`` a sentence."""
+
+    subject: dict[str, Any]
+    since_ms: int
+    detail: str
+
+
 def after_s(default: int) -> Threshold:
     """Return the threshold for how long the condition must hold before a finding opens."""
     meaning = "seconds for which the condition must hold"
@@ -137,6 +155,9 @@ class Rule:
     :cvar thresholds: what users can configure. ``after_s`` is how long the condition must hold before a finding opens.
     :cvar closes_after_ms: how long after the end of the condition a finding closes.
     :cvar adds_up: a condition that returns is one fault, see ``Recurrence``.
+    :cvar is_momentary: its condition is an event, or a count of recent events. A finding stays open after the last one
+        only so that it is seen.
+    :cvar dated_late_ms: the fault of a case can have begun up to this long before the ``since_ms`` of that case.
     :cvar named_after_ms: the summary of the cluster names a case that has lasted this long, before its finding opens;
         ``None``: it waits for the finding.
     :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
@@ -162,6 +183,8 @@ class Rule:
     thresholds: ClassVar[tuple[Threshold, ...]] = ()
     closes_after_ms: ClassVar[int] = 0
     adds_up: ClassVar[bool] = False
+    is_momentary: ClassVar[bool] = False
+    dated_late_ms: ClassVar[int] = 0
     named_after_ms: ClassVar[int | None] = None
     stops_engine: ClassVar[bool] = False
 
@@ -223,6 +246,10 @@ class Rule:
             # ``clear`` would not protect a keyframe that is being written.
             for key in list(subjects):
                 del subjects[key]
+
+    def suspects(self) -> Iterable[Suspect]:
+        """Return the subjects that the rule examines, and for which it may soon report its condition."""
+        return ()
 
     def is_idle(self, kinds: Container[str]) -> bool:
         """Return whether the rule needs none of its events in this window, so that they need not be decoded.

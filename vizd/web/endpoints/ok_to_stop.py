@@ -8,17 +8,14 @@ import msgspec
 from twisted.internet.defer import Deferred
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.actions.errors import ActionError, Reason
-from vizd.actions.members import ClusterMember, find_member
 from vizd.diagnosis.incidents.stop_answers import StopAnswers
-from vizd.diagnosis.verdicts.status import TALKING
-from vizd.eventlog.marks import PublisherId
 from vizd.messages.stops import OkToStop, OpenShards
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint
+from vizd.web.named_nodes import find_node
 from vizd.web.parts import DaemonParts
 from vizd.web.query import InvalidParameter
 from vizd.web.responses import PacedResponse, write_slices
@@ -102,18 +99,6 @@ class _RollCallEndpoint(PacedEndpoint[DaemonParts]):
         self.parts.ask_about_stops(end_wait)
         await write_slices(paced, slices_of(await answered))
 
-    def _find_nodes(self, names: list[str]) -> set[int]:
-        """:raises Refused: a name matches no member, or several."""
-        members = [
-            ClusterMember(PublisherId(node, status.name or "", 0), status.label, status.stream == TALKING)
-            for node, status in self.parts.statuses.nodes.items()
-        ]
-        try:
-            return {find_member(members, name).publisher.node for name in names}
-        except ActionError as error:
-            status, code = (404, "not_found") if error.reason is Reason.NOT_FOUND else (400, "parameter")
-            raise Refused(status, code, str(error)) from None
-
 
 class OkToStopEndpoint(_RollCallEndpoint):
     """Says whether nodes may be stopped now."""
@@ -129,7 +114,7 @@ class OkToStopEndpoint(_RollCallEndpoint):
     )
 
     def get(self, request: Request) -> int:
-        nodes = self._find_nodes(self.query(request)[_NODES])
+        nodes = {find_node(self.parts.statuses, name) for name in self.query(request)[_NODES]}
         return self._ask(request, partial(_stop_slices, nodes))
 
 
@@ -147,5 +132,5 @@ class OpenShardsEndpoint(_RollCallEndpoint):
     )
 
     def get(self, request: Request) -> int:
-        [node] = self._find_nodes([self.query(request)[_NODE]])
+        node = find_node(self.parts.statuses, self.query(request)[_NODE])
         return self._ask(request, partial(_open_slices, node))

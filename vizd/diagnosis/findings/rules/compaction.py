@@ -63,6 +63,7 @@ class CompactionFailing(Rule):
     severity = "warning"
     symbol = "limit"
     traits = Traits(precedence=22)
+    is_momentary = True
     wording = Wording(
         title="compactions on {node} fail",
         ended="compactions on {node} failed",

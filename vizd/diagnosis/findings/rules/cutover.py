@@ -55,6 +55,7 @@ class CutoverWithoutSnapshot(Rule):
     severity = "critical"
     symbol = "noleader"
     traits = Traits(precedence=3, may_lose_data=True)
+    is_momentary = True
     wording = Wording(title=_PROBLEM, ended=_PROBLEM)
     advice = Guidance(
         action="Keep the data of the former replicas of {shard} until you know that the new ones are complete.",

@@ -49,6 +49,7 @@ class _DiskStateRule(Rule):
     closes_when = "A probe succeeds."
     limitations = NEEDS_PROBE
     inputs = PROBE_KINDS
+    dated_late_ms = 1_000  # The time between two probes.
     state: ClassVar[str]
     finding_text: ClassVar[str]
 

@@ -51,6 +51,7 @@ class ElectionStorm(Rule):
     severity = "warning"
     symbol = "suspect"
     traits = Traits(precedence=30)
+    is_momentary = True
     wording = Wording(
         title="{shard} [has|have] had repeated elections",
         ended="{shard} had repeated elections",

@@ -1,10 +1,10 @@
 """The rule about writes that an engine has begun and never ended. NoriKV has acknowledged them, and skips them."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Wording
+from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Suspect, Wording
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.event_time import event_time_ms
@@ -69,6 +69,7 @@ class WritesLost(Rule):
     traits = Traits(
         precedence=5, may_lose_data=True, loses_data_at_start=True, if_disproved="writes-overdue", course="lost keys"
     )
+    is_momentary = True
     wording = Wording(
         title="writes to {engine} began and never ended",
         ended="writes to {engine} began and never ended",
@@ -144,6 +145,14 @@ class WritesLost(Rule):
             counts = _Counts(from_ms=self.cluster.time.now_ms)
             self._counts.set_newest(engine, counts)
         return counts
+
+    def suspects(self) -> Iterator[Suspect]:
+        members = self.cluster.members
+        for engine, counts in self._counts.items():
+            node, _ = engine
+            if counts.overdue_ms and members.is_talking(node) and members[node].process_ms <= counts.from_ms:
+                detail = f"Overdue writes to {self.cluster.engine_text(engine)} have not ended."
+                yield Suspect(subject_of(engine), counts.overdue_ms - _NOTICED_MS, detail)
 
     def process_second(self) -> None:
         cluster = self.cluster

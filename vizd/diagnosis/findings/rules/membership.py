@@ -15,7 +15,7 @@ from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.phrases import duration_text
 from vizd.diagnosis.verdicts.status import DEAD, FORGOTTEN, LEFT, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
-from vizd.diagnosis.verdicts.timings import GOSSIP_MS
+from vizd.diagnosis.verdicts.timings import GOSSIP_MS, LONGEST_SUSPECTING_MS
 from vizd.eventlog.marks import CLOSED
 from vizd.eventlog.window import Position
 from vizd.util.rounding import round_up
@@ -81,6 +81,7 @@ class NodeSuspected(_NodeStateRule):
         " forgotten."
     )
     limitations = "A report that the node is alive may be lost."
+    dated_late_ms = LONGEST_SUSPECTING_MS
     state = "suspect"
     finding_texts: ClassVar = {PARTITIONED: "has lost contact with other nodes", NOT_REPORTING: "is suspected"}
 
@@ -145,6 +146,7 @@ class SwimFlapping(Rule):
     severity = "warning"
     symbol = "suspect"
     traits = Traits(precedence=13, is_sign_of_partition=True, explains_shards=True)
+    is_momentary = True
     wording = Wording(
         title="{node} [is|are] flapping",
         ended="{node} [was|were] flapping",
@@ -253,6 +255,7 @@ class RestartLoop(Rule):
     severity = "warning"
     symbol = "dead"
     traits = Traits(precedence=10, explains_absence=True, explains_shards=True)
+    is_momentary = True
     wording = Wording(
         title="{node} [is|are] in a restart loop",
         ended="{node} [was|were] in a restart loop",

@@ -271,6 +271,7 @@ class NodeLossy(Rule):
     name = "node-lossy"
     severity = "warning"
     symbol = "limit"
+    is_momentary = True
     wording = Wording(title=_LOSS_TEXT, ended=_LOSS_TEXT, rest=_LOSS_EFFECT_TEXT, ended_rest=_LOSS_EFFECT_TEXT)
     advice = Guidance(
         action=(

@@ -60,6 +60,7 @@ class WritesOverdue(Rule):
     inputs = kinds
     thresholds = (after_s(10),)
     adds_up = True
+    dated_late_ms = _CLEAR_MS
     stops_engine = True
 
     @staticmethod
@@ -169,6 +170,7 @@ class WriteErrors(_RepeatedFailureRule):
     """A few writes keep failing, as when one shard of many is damaged."""
 
     name = "write-errors"
+    is_momentary = True
     wording = Wording(
         title="some writes have failed on {node}",
         ended="some writes failed on {node}",
@@ -198,6 +200,7 @@ class WritesUnanswered(_RepeatedFailureRule):
     """The writes to a leader get no outcome, while other nodes serve writes. That can be harmless."""
 
     name = "writes-unanswered"
+    is_momentary = True
     wording = Wording(
         title="writes to {node} have no outcome",
         ended="writes to {node} had no outcome",

@@ -65,6 +65,7 @@ class TermBack(Rule):
     severity = "critical"
     symbol = "noleader"
     traits = Traits(precedence=2, may_lose_data=True)
+    is_momentary = True
     wording = Wording(title=_PROBLEM, ended=_PROBLEM, over="{shard} elected a leader in a new term")
     advice = Guidance(
         action="Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",

@@ -50,6 +50,7 @@ class TwoLeaders(Rule):
     symbol = "noleader"
     # This problem comes before all others: it breaks a guarantee of Raft, which no failure of a node explains.
     traits = Traits(precedence=1, may_lose_data=True)
+    is_momentary = True
     wording = Wording(
         title="{shard} [has|have] elected two leaders<: {leaders}|>",
         ended="{shard} had two leaders<: {leaders}|>",

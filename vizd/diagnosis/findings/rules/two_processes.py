@@ -22,6 +22,7 @@ class TwoProcesses(Rule):
     severity = "warning"
     symbol = "suspect"
     traits = Traits(precedence=12, explains_shards=True)
+    is_momentary = True
     wording = Wording(
         title="two processes publish as {node}",
         ended="two processes published as {node}",

@@ -4,7 +4,7 @@ NoriKV reports no failure of a flush or a compaction, and no end of a stall. The
 for ``vizd.diagnosis.engines``. A span is *open* while a further event may belong to it.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from itertools import chain
 from typing import Any, NamedTuple
@@ -35,7 +35,17 @@ from vizd.eventlog.window import Window
 from vizd.events.facet import kind_table
 from vizd.events.json_layout import without_milliseconds
 
-__all__ = ["FLUSH_MS", "SPAN_KINDS", "STALL_LASTS_MS", "OpenSpan", "SpanChange", "Spans", "Trigger", "stall_indexes"]
+__all__ = [
+    "FLUSH_MS",
+    "SPAN_KINDS",
+    "STALL_LASTS_MS",
+    "OpenSpan",
+    "SpanChange",
+    "Spans",
+    "Trigger",
+    "flush_limit_ms",
+    "stall_indexes",
+]
 
 SPAN_KINDS = (
     "Lsm.FlushTriggered",
@@ -108,6 +118,12 @@ class SpanChange(NamedTuple):
     span: Span
     event: Event | None
     follows_unfinished: bool
+
+
+def flush_limit_ms(details: Mapping[str, Any]) -> int:
+    """Return the time after which a flush with these ``Span.details`` has failed."""
+    memtable_bytes: int = details.get("in_bytes", _ASSUMED_MEMTABLE_BYTES)
+    return FLUSH_MS + memtable_bytes * 1_000 // _MIB
 
 
 def stall_indexes(window: Window) -> set[int]:
@@ -344,8 +360,7 @@ class Spans:
         is_move_undecided = self._may_have_moved(opened) and member.heard_ms < opened.moved_ms + _STAYING_MS
         if member.is_waiting or is_move_undecided:
             return False
-        memtable_bytes = opened.span.details.get("in_bytes", _ASSUMED_MEMTABLE_BYTES)
-        allowed_ms = FLUSH_MS + memtable_bytes * 1_000 // _MIB + min(member.lag_ms, _MAX_LAG_MS)
+        allowed_ms = flush_limit_ms(opened.span.details) + min(member.lag_ms, _MAX_LAG_MS)
         return member.heard_ms - self._awaited_since_ms(opened, member) >= allowed_ms
 
     def _awaited_since_ms(self, opened: OpenSpan, member: Member) -> int:
