@@ -1,4 +1,4 @@
-"""``vizctl sql``, ``summary``, and the export of Parquet."""
+"""``vizctl sql``, and the export of Parquet."""
 
 import asyncio
 import csv
@@ -85,13 +85,15 @@ class TableTests(SynchronousTestCase):
                 ("stall", 1, 1_400, 1_600, 200, "done", None),
                 ("compaction", 1, 1_500, 1_700, 200, "done", 209_715_200),
                 ("compaction", 2, 1_800, None, None, "running", None),
+                ("election", 1, 0, 0, None, "done", None),
+                ("election", 2, 300, 300, None, "done", None),
             ],
         )
 
     def test_there_are_more_spans_than_the_api_lists(self) -> None:
         cluster = known_load()
         cluster.send(1, "Lsm.FlushComplete", *({"entries": number} for number in range(10_001)))
-        self.assertEqual(len(tables_of(cluster.file())["spans"]), 10_005)
+        self.assertEqual(len(tables_of(cluster.file())["spans"]), 10_007)
 
     def test_incidents_and_gaps(self) -> None:
         cluster = known_load()
@@ -106,6 +108,7 @@ class TableTests(SynchronousTestCase):
                 {"from_time": -50, "to_time": 0, "reason": "unrecorded"},
                 {"node": 1, "from_time": 11_000, "to_time": 12_000, "reason": "lost", "events": 3},
                 {"node": 2, "from_time": 11_100, "to_time": 13_300, "reason": "disconnected"},
+                {"node": 2, "from_time": 11_200, "reason": "crash"},
             ],
         )
         [dead] = [incident for incident in tables["incidents"] if incident["cause"] == "node-dead"]
@@ -188,7 +191,8 @@ class TableTests(SynchronousTestCase):
             events = [event for batch in served.json("/api/history")["batches"] for event in batch["events"]]
             self.assertEqual([row.get("kind", "") for row in tables["events"]], list(map(kind_of, events)), path)
             self.assertNotIn("corrupt", [gap["reason"] for gap in tables["gaps"]], path)
-            self.assertEqual(len(tables["spans"]), len(served.json("/api/storage")["spans"]), path)
+            storage = served.json("/api/storage?kinds=flush,compaction,stall,election")
+            self.assertEqual(len(tables["spans"]), len(storage["spans"] + storage["marks"]), path)
             incidents = served.json("/api/incidents")["incidents"]
             self.assertEqual({row["id"] for row in tables["incidents"]}, {each["id"] for each in incidents}, path)
 
@@ -301,47 +305,3 @@ class CommandTests(FileCase):
         self.assertIn("no events", self.trouble("export", "--file", self.path, str(target), "--from", "now"))
         self.assertFalse(target.exists())
         self.assertIn("cannot be filtered", self.trouble("export", "e.vizd", "--types", "wal", status=2))
-
-    def test_the_summary_of_a_known_load(self) -> None:
-        rows = self.printed_json("summary", "--file", self.path)
-        values: dict[Any, dict[str, Any]] = {}
-        for row in rows:
-            values.setdefault(row["node"] or row["level"], {})[row["figure"]] = row["value"]
-        self.assertEqual(values.pop("db-1"), {"fsyncs": 100, "fsync_p50": 50, "fsync_p99": 99, "fsync_max": 100})
-        self.assertEqual(values.pop(HOSTILE_NAME), {"fsyncs": 2, "fsync_p50": 7, "fsync_p99": 500, "fsync_max": 500})
-        self.assertEqual(list(values.pop(0).values()), [1, 200, 200, 200, 0.2, 209_715_200, 99_614_720, 0])
-        self.assertEqual(list(values.pop(1).values()), [1, None, None, None, None, None, None, 1])
-        self.assertEqual(values, {None: {
-            "length": 10, "events": 125, "fsyncs": 102, "fsync_p50": 50, "fsync_p99": 100, "fsync_max": 500,
-            "flushes": 1, "flush_p50": 100, "flush_p99": 100, "flush_max": 100, "flush_time": 0.1, "flush_in": 4_000,
-            "flush_out": 3_000, "flushes_unfinished": 0, "stalls": 1, "stall_time": 0.2, "elections": 2, "writes": 54,
-            "reads": 6, "incidents": 0, "critical_incidents": 0,
-        }})  # fmt: skip
-
-    def test_the_log_that_a_restarted_replica_applies_again_is_no_load(self) -> None:
-        cluster = known_load()
-        cluster.send(2, "Wal.SegmentGc", connected=False, end="closed")
-        cluster.wait(10)
-        cluster.send(2, "Lsm.Operations", {"writes_begun": 900, "writes_ended": 900})
-        rows = self.printed_json("summary", "--file", self.saved(cluster.file()))
-        [writes] = [row["value"] for row in rows if row["figure"] == "writes"]
-        self.assertEqual(writes, 54)
-
-    def test_two_runs_are_compared_by_their_rates(self) -> None:
-        slower = known_load(fsync_factor=2)
-        # The run is then twice as long, and the same term is won again, as after a restart.
-        slower.wait(8)
-        for _ in range(9):
-            slower.happen(length_ms=100)
-        slower.send(2, "Raft.LeaderElected", {"shard": 7, "term": 2})
-        rows = self.printed_json("--file", self.path, "summary", "--file", self.saved(slower.file()))
-        by_name = {(row["figure"], row["node"]): (row["unit"], row["values"], row["ratio"]) for row in rows}
-        self.assertEqual(by_name["fsync_p99", "db-1"], ("ms", [99, 198], 2))
-        self.assertEqual(by_name["fsyncs", "db-1"], ("/s", [10, 5], 0.5))
-        self.assertEqual(by_name["elections", None][1], [0.2, 0.15])
-        self.assertEqual(by_name["incidents", None][2], None)
-
-    def test_what_was_not_reported_is_not_0(self) -> None:
-        printed = self.vizctl("summary", "--file", self.path, "--from", "-2s").stdout
-        for figure in ("fsyncs", "flushes", "stalls", "elections", "writes", "reads"):
-            self.assertRegex(printed, rf"(?m)^{figure} +not reported$")

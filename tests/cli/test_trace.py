@@ -33,6 +33,7 @@ class TraceTests(FileCase):
         tracks = self.tracks(cluster)
         counts = Counter(item["cat"] for items in tracks.values() for item in items)
         expected = {"fsync": 102, "flush": 1, "compaction": 2, "stall": 1, "election": 2, "swim": 3, "incident": 1}
+        expected["crash"] = 1
         self.assertEqual(counts, expected)
         [compaction] = tracks["db-1", "shard 7 compaction"]
         self.assertEqual((compaction["ts"], compaction["dur"]), ((START_MS + 1_500) * 1_000, 200_000))
@@ -40,6 +41,8 @@ class TraceTests(FileCase):
         # All fsyncs of this node end at the same time.
         [longest] = tracks["db-1", "shard 7 fsync (100)"]
         self.assertEqual((longest["ts"], longest["dur"]), ((START_MS + 300) * 1_000, 100_000))
+        [crash] = [items[0] for (_, track), items in tracks.items() if track == "crash"]
+        self.assertEqual((crash["ph"], crash["ts"]), ("i", (START_MS + 11_100) * 1_000))
         self.assertIn("died", tracks["cluster", "incident"][0]["name"])
         for items in tracks.values():
             for earlier, later in pairwise(sorted(items, key=lambda item: item["ts"])):

@@ -17,7 +17,7 @@ HOSTILE_NAME = '=1+1,"kind":"\'); --\x1b[31m数'
 class LoadedCluster(LoggedCluster):
     """Node 1 is named ``db-1``, and node 2 has a hostile name."""
 
-    def send(self, publisher: int, kind: str, *values: dict[str, Any], shard: int | None = 7, **fields: Any) -> None:
+    def send(self, publisher: int, kind: str, /, *values: dict[str, Any], shard: int | None = 7, **fields: Any) -> None:
         """Append a window of 100 ms with an event for each of ``values``.
 
         :param fields: those of the node's mark.

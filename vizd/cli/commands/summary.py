@@ -1,5 +1,6 @@
 """The command ``summary``, which prints the figures of a run, or compares those of two."""
 
+import math
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -14,12 +15,9 @@ from vizd.cli.workbench.sources import read_runs, require_duckdb, warn_about_gap
 from vizd.util.name_order import name_order
 
 if TYPE_CHECKING:
-    from vizd.cli.workbench.figures import Figure
+    from vizd.cli.workbench.figures import Figure, Group
 
 __all__ = ["summary"]
-
-type _Groups = Sequence[dict[Figure, float | None]]
-"""The result of ``figures_of``."""
 
 
 class _Row(NamedTuple):
@@ -33,7 +31,7 @@ class _Row(NamedTuple):
     def ratio(self) -> float | None:
         """The last value divided by the first."""
         first, last = self.values[0], self.values[-1]
-        return last / first if first and last is not None else None
+        return last / first if first and last is not None and not math.isnan(last / first) else None
 
 
 @click.command()
@@ -52,16 +50,14 @@ async def _print_summary(options: CommonOptions, start: Time | None, end: Time |
 
     output = Output(options.is_json)
     names = []
-    lengths_s = []
+    is_comparison = len(options.files) > 1
     groups_by_run = []
     async for run in read_runs(options, start, end, output=None):
-        groups_by_run.append(await figures_of(run))
+        groups_by_run.append(await figures_of(run, with_rates=is_comparison))
         names.append(run.name)
-        lengths_s.append(run.active_ms / 1_000)
         warn_about_gaps(output, run)
 
-    rows = list(_rows(groups_by_run, lengths_s))
-    is_comparison = len(names) > 1
+    rows = list(_rows(groups_by_run))
     if output.is_json:
         for row in rows:
             subject = {"figure": row.figure.name, "node": row.figure.node, "level": row.figure.level, "unit": row.unit}
@@ -72,25 +68,22 @@ async def _print_summary(options: CommonOptions, start: Time | None, end: Time |
         output.print_table(columns, map(_cells, rows))
 
 
-def _rows(groups_by_run: Sequence[_Groups], lengths_s: Sequence[float]) -> Iterator[_Row]:
+def _rows(groups_by_run: Sequence[Sequence[Group]]) -> Iterator[_Row]:
     """Yield each figure that any of the runs has."""
     for groups in zip(*groups_by_run, strict=True):
-        reported = [
-            figure for group in groups for figure in group if any(value is not None for value in group.values())
-        ]
-        # If no run has any figure of a group, that is said once.
-        figures = dict.fromkeys(reported or groups[0])
-        for figure in sorted(figures, key=lambda figure: (name_order(figure.node or ""), figure.level or 0)):
-            values = [group.get(figure) for group in groups]
-            if len(values) > 1 and figure.is_total:
-                rates = [_rate(value, length_s) for value, length_s in zip(values, lengths_s, strict=True)]
-                yield _Row(figure, f"{figure.unit}/s", rates)
-            else:
-                yield _Row(figure, figure.unit, values)
+        for figure in sorted(_figures_in(groups), key=lambda each: (name_order(each.node or ""), each.level or 0)):
+            unit = f"{figure.unit}/s" if len(groups) > 1 and figure.is_total else figure.unit
+            yield _Row(figure, unit, [group.value_of(figure) for group in groups])
 
 
-def _rate(total: float | None, length_s: float) -> float | None:
-    return total / length_s if total is not None and length_s else None
+def _figures_in(groups: Sequence[Group]) -> list[Figure]:
+    """Return the figures to print of the same group of each run."""
+    if reported := dict.fromkeys(figure for group in groups for figure in group.values):
+        return list(reported)
+    # If no run has any figure of a group, that is said once.
+    figures = groups[0].figures
+    zeros = [figure for figure in figures if any(group.value_of(figure) == 0 for group in groups)]
+    return zeros or [figures[0]]
 
 
 def _cells(row: _Row) -> list[str]:
@@ -105,6 +98,8 @@ def _cells(row: _Row) -> list[str]:
 def _value_text(value: float | None, unit: str) -> str:
     if value is None:
         return "not reported"
+    if math.isnan(value):
+        return "not known"
     # Three digits are enough, but a large number needs no exponent.
     number = f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
     return f"{number} {unit}".replace(" /", "/").rstrip()

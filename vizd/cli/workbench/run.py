@@ -5,7 +5,7 @@ import sys
 import tempfile
 from collections.abc import AsyncIterator, Collection
 from dataclasses import dataclass, field
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from itertools import chain
 from typing import Any, NamedTuple, cast
 
@@ -23,7 +23,9 @@ from vizd.daemon.loaded_file import LoadedFile, load_stream
 from vizd.diagnosis.availability.fold import MAX_STEP_MS
 from vizd.diagnosis.availability.unrecorded import unrecorded_times
 from vizd.diagnosis.engines.lanes import Lanes
-from vizd.eventlog.window import Window
+from vizd.diagnosis.runs.processes import RECONNECTING_MS, Crash, Processes
+from vizd.diagnosis.verdicts.status import ShardStatus
+from vizd.eventlog.window import PageLimits, Window
 from vizd.incident_file.chunks import PackedChunk
 from vizd.incident_file.export import download, export
 from vizd.stream.filter import Filter
@@ -75,7 +77,7 @@ def _as_json(packed: bytes) -> msgspec.Raw:
     return msgspec.Raw(msgspec.json.encode(msgspec.msgpack.decode(packed)))
 
 
-@dataclass(slots=True)
+@dataclass
 class Run:
     """The windows of a file that start at or after ``from_ms`` and before ``to_ms``; ``None``: as far as it reaches.
 
@@ -182,6 +184,30 @@ class Run:
         nodes = self.loaded.folds.coverage.describe_nodes(to_ms=self.to_ms)
         return {node["node"]: node["name"] for node in nodes}
 
+    @cached_property
+    def _processes(self) -> Processes:
+        log = self.loaded.log
+        processes = Processes(self.first_ms, self.last_ms)
+        stop = log.position_before_ms(self.last_ms + RECONNECTING_MS)
+        for window in log.windows(log.position_before_ms(self.first_ms), stop, PageLimits(needs_events=False)):
+            processes.add_marks(window.start_ms, window.end_ms, window.marks)
+        for _ in processes.read_statuses(self.loaded.folds.cluster.history):
+            pass
+        return processes
+
+    def crashes(self) -> list[Crash]:
+        """Return the processes that have ended without a leave in the range, the oldest first."""
+        return self._processes.crashes()
+
+    def restarted_nodes(self) -> set[int]:
+        """Return the nodes whose process has started in the range, and was not their first."""
+        return self._processes.restarted_nodes()
+
+    def knows_leader(self) -> bool:
+        """Return whether any shard has, or has had, a known leader at the end of the range."""
+        statuses = self.loaded.folds.cluster.history.at(self.last_ms)
+        return any(isinstance(status, ShardStatus) and status.latest_leader is not None for status in statuses)
+
     def incidents(self) -> list[Incident]:
         """Return the items of ``/api/incidents`` that overlap the range, the oldest first."""
         if self.first_ms >= self.last_ms:
@@ -215,6 +241,7 @@ class Run:
         """Return the gaps in the order of their starts. ``windows`` and ``storage`` find some, so call them first."""
         folds = self.loaded.folds
         gaps = [*self._found_gaps, *self._unrecorded_gaps()]
+        gaps += [Gap("crash", crash.at_ms, crash.replaced_ms, crash.node) for crash in self.crashes()]
         for node in folds.coverage.describe_nodes(self.from_ms, self.to_ms):
             for reason in ("lost", "disconnected"):
                 gaps += [Gap(reason, node=node["node"], **span) for span in node[reason]]

@@ -5,7 +5,8 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from vizd.cli.spreadsheet import EVENT_COLUMNS, incident_row
-from vizd.diagnosis.verdicts.storage.span import COMPACTION, FLUSH, STALL
+from vizd.diagnosis.engines.span_history import ELECTION
+from vizd.diagnosis.verdicts.storage.span import COMPACTION, DONE, FLUSH, STALL
 from vizd.events.catalogue import KINDS, Field
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ COLUMNS = {
     "spans": _columns(
         f"kind VARCHAR, node BIGINT, shard BIGINT, level BIGINT, from_time {TIME}, to_time {TIME}, until_time {TIME},"
         " ms BIGINT, outcome VARCHAR, start_unknown BOOLEAN, reason VARCHAR, in_bytes UBIGINT, out_bytes UBIGINT,"
-        " entries UBIGINT, file_count UBIGINT, max_file_count UBIGINT, threshold UBIGINT"
+        " entries UBIGINT, file_count UBIGINT, max_file_count UBIGINT, threshold UBIGINT, term UBIGINT"
     ),
     "incidents": _columns(
         f"id VARCHAR, severity VARCHAR, cause VARCHAR, open BOOLEAN, from_time {TIME}, to_time {TIME},"
@@ -70,7 +71,7 @@ async def other_rows(run: Run, tables: Collection[str]) -> dict[str, Iterable[Ma
     rows: dict[str, Iterable[Mapping[str, Any]]] = {}
     # Reading the spans also finds out whether some are missing.
     if "spans" in tables or "gaps" in tables:
-        rows["spans"] = [_span_row(span) async for span in run.storage((FLUSH, COMPACTION, STALL))]
+        rows["spans"] = [_span_row(span) async for span in run.storage((FLUSH, COMPACTION, STALL, ELECTION))]
     rows["incidents"] = [_with_times(incident_row(incident)) for incident in run.incidents()]
     rows["nodes"] = [{"node": node, "name": name} for node, name in run.names().items()]
     rows["gaps"] = [_with_times(gap._asdict()) for gap in run.gaps()]
@@ -82,6 +83,9 @@ def _with_times(row: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _span_row(span: Mapping[str, Any]) -> dict[str, Any]:
+    if span["kind"] == ELECTION:
+        times = dict.fromkeys(("from_time", "to_time", "until_time"), span["at_ms"])
+        return {**span, **times, "outcome": DONE, "start_unknown": False}
     is_start_unknown = span.get("start_unknown", False)
     has_duration = span["to_ms"] is not None and not is_start_unknown
     return _with_times(span) | {

@@ -62,6 +62,9 @@ async def write_trace(run: Run, wanted: Filter, file: Writable) -> int:
         kinds = (_KINDS_BY_NAME[name] for name in _EVENTS_OF_SPANS[span["kind"]])
         if any(wanted.matches[Facet(kind, (span["node"],), span["shard"])] for kind in kinds):
             _add_span(trace, span)
+    for crash in run.crashes():
+        if wanted.nodes.passes([crash.node]):
+            trace.add_instant((crash.node, None, "crash"), "crash", crash.at_ms, {})
     for incident in run.incidents():
         details = {name: value for name, value in incident.items() if name in _INCIDENT_DETAILS}
         # An incident can be much older than the run, which would then be a speck at the end of the view.
