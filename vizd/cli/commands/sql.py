@@ -1,5 +1,6 @@
 """The command ``sql``, which runs a query of DuckDB over a daemon's log or over incident files."""
 
+import codecs
 import re
 import shutil
 import sys
@@ -104,14 +105,12 @@ async def _print_query(
 async def _print_lines(output: Output, result: Result) -> int:
     """Print the rows as JSON, or else as CSV, and return their number."""
     lines = Lines(_distinct(result.columns), result.types, is_json=output.is_json)
+    # CSV is UTF-8 whatever the encoding of standard output is.
+    is_utf8 = not output.is_json or codecs.lookup(sys.stdout.encoding).name == "utf-8"
     row_count = 0
     async for rows in result.batches(_LINES_AT_ONCE, lines.expressions):
         for piece in lines.encode(rows):
-            if output.is_json:
-                sys.stdout.write(piece.decode())
-            else:
-                # CSV is UTF-8 whatever the encoding of standard output is.
-                click.echo(piece, nl=False)
+            click.echo(piece if is_utf8 else piece.decode(), nl=False)
         row_count += len(rows)
     return row_count
 

@@ -38,14 +38,18 @@ class Lines:
         values = []
         for number, (name, sql_type) in enumerate(zip(names, types, strict=True), 1):
             separator = "," if number > 1 else "{" if is_json else ""
-            pieces.append(_literal(f"{separator}{json_text(name)}:" if is_json else separator))
+            prefix = _literal(f"{separator}{json_text(name)}:" if is_json else separator)
             column = f"#{number}"
-            if cell := self._cell_expression(column, sql_type):
-                pieces.append(f"coalesce({cell}, {_literal(self._null)})" if self._null else cell)
-            else:
-                pieces.append("'%s'")
+            cell = self._cell_expression(column, sql_type)
+            if cell is None:
+                pieces.append(f"{prefix} || '%s'")
                 values.append(column)
                 self._formats.append(self._format_of(sql_type))
+            elif self._null:
+                pieces.append(f"coalesce({prefix} || {cell}, {prefix} || {_literal(self._null)})")
+            else:
+                # ``concat`` skips NULL.
+                pieces += [prefix, cell]
         pieces.append(_literal("}\n" if is_json else "\r\n"))
         self.expressions = [f"concat({', '.join(pieces)})", *values]
 
