@@ -143,11 +143,13 @@ class AddedNodeTests(AdviceTests):
         self.assertIn(self.REASON, advice_of(answer))
 
     def test_the_others_may_be_stopped_once_it_is_forgotten(self) -> None:
+        self.cluster.request(BeginSilence(id="4", by="Ana", duration_ms=300_000, nodes=(4,)))
         self.cluster.kill(4)
         self.assertEqual(self.ask(1)["reason"], self.REASON)
         self.cluster.forget(4)
         self.work(15)
         self.assertEqual(self.each(), ["yes"] * 3)
+        self.assertEqual(self.ask(1)["silences"], [])
 
 
 class FullDiskTests(AdviceTests):

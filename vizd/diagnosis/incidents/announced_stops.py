@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence, Set
 
-from vizd.diagnosis.verdicts.stops.obstacles import SILENCE_AS_STOP_MS
+from vizd.diagnosis.verdicts.stops.obstacles import SILENCE_AS_STOP_MS, Obstacle
 from vizd.diagnosis.verdicts.stops.replica_checks import StatusChecks
 from vizd.state.silences import Silence
 
@@ -40,7 +40,11 @@ class AnnouncedStops:
         """Return the silences of which a ``yes`` about some nodes warns, with the other nodes that may be stopped."""
         others_by_silence = {}
         for silence in self._silences:
-            others = {node for node in silence.nodes if not self._checks.is_back_since(node, silence.from_ms)} - nodes
+            others = {node for node in silence.nodes if self._may_be_stopped(node, silence)} - nodes
             if others or not silence.nodes:
                 others_by_silence[silence] = others
         return others_by_silence
+
+    def _may_be_stopped(self, node: int, silence: Silence) -> bool:
+        is_member = self._checks.node_obstacle(node) is not Obstacle.FORGOTTEN
+        return is_member and not self._checks.is_back_since(node, silence.from_ms)
