@@ -10,12 +10,14 @@ A request that fails raises ``DaemonError``, with a text of one line for the use
 
 from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
+from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, cast
 from urllib.parse import quote
 
 from vizd.client.address import Address, Token
+from vizd.client.errors import DaemonError
 from vizd.client.http_client import HttpClient, Parameters, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
@@ -277,10 +279,15 @@ async def request_check(api: Api, parameters: Parameters) -> AsyncGenerator[RunR
     """Yield the items of ``/api/check``. The last one has nothing pending. This is not public either."""
     path = "/api/check"
     is_complete = False
-    async with aclosing(api._http.get_items(path, parameters)) as items:
-        async for item in items:
-            is_complete = not item["pending"]
-            yield cast(RunResult, item)
+    try:
+        async with aclosing(api._http.get_items(path, parameters)) as items:
+            async for item in items:
+                is_complete = not item["pending"]
+                yield cast(RunResult, item)
+    except DaemonError as error:
+        if error.status != HTTPStatus.NOT_FOUND or f"there is no {path}" not in str(error):
+            raise
+        raise DaemonError(f"the daemon has no {path}: upgrade it, or export the run and use --file") from None
     if not is_complete:
         raise incomplete_error(api._http.url(path))
 
