@@ -117,13 +117,7 @@ async def _read_pages(api: Api, listed: Sequence[Incident], at_ms: int | None) -
     if not listed:
         return {}
     from_ms = min(incident["from_ms"] for incident in listed)
-    try:
-        answer = await api.notifications(from_ms=from_ms, to_ms=None if at_ms is None else max(from_ms, at_ms))
-    except DaemonError as error:
-        # A daemon of an earlier release records none.
-        if error.status != HTTPStatus.NOT_FOUND:
-            raise
-        return {}
+    answer = await api.notifications(from_ms=from_ms, to_ms=None if at_ms is None else max(from_ms, at_ms))
     items_by_id = defaultdict(list)
     for item in answer["notifications"]:
         items_by_id[item.get("part_of", item["incident"])].append(item)
