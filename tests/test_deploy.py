@@ -14,7 +14,8 @@ import yaml
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.programs import program
-from vizd.config.options import OPTIONS, Config
+from vizd.config.options import OPTIONS
+from vizd.config.reading import read_config
 from vizd.daemon.archive import space_of_log
 from vizd.daemon.systemd import MESSAGES_PER_WATCHDOG
 from vizd.monitoring.health import MAX_LATE_S
@@ -84,7 +85,7 @@ class Unit(SynchronousTestCase):
             ({"VIZD_DATA_DIR": ""}, None),
             ({"VIZD_REDIS_URL": "redis://127.0.0.1"}, None),
         ):
-            self.assertEqual(Config.read({}, of_the_unit | settings).data_dir, data_dir, settings)
+            self.assertEqual(read_config({}, of_the_unit | settings).data_dir, data_dir, settings)
 
     def test_every_credential_belongs_to_an_option(self) -> None:
         access = (DEPLOY / "access.conf").read_text()

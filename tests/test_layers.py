@@ -64,6 +64,7 @@ ALLOWED_PACKAGES = {
             "util.name_hints", "util.reactor_interfaces", "util.time_units", "actions", "diagnosis.deliveries",
             "diagnosis.runs"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "diagnosis.findings.thresholds", "util",
+               "diagnosis.findings.thresholds_file",
                "diagnosis.notify.receivers", "diagnosis.notify.receivers_file", "diagnosis.notify.receivers_line",
                "watch.address", "web"),
     "diagnosis/notify": ("diagnosis.incidents", "diagnosis.findings.finding", "diagnosis.verdicts.cluster",
@@ -190,9 +191,9 @@ def import_statements(path: Path) -> list[ast.AST]:
     return list(ast.parse("\n".join(found)).body)
 
 
-def imports(path: Path, is_anywhere: bool = True) -> Iterator[str]:
-    """Yield the names of the modules that a module imports: anywhere in it, or only at its top level."""
-    for node in import_statements(path) if is_anywhere else tree_of(path).body:
+def imports(path: Path) -> Iterator[str]:
+    """Yield the names of the modules that a module imports, anywhere in it."""
+    for node in import_statements(path):
         if isinstance(node, ast.Import):
             yield from (each.name for each in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -282,8 +283,8 @@ class ImportGraph(TestCase):
                     if not is_within(name, "vizd") and name.split(".")[0] not in sys.stdlib_module_names:
                         self.assertTrue(any(is_within(name, each) for each in allowed), f"{name_of(path)}: {name}")
 
-    def test_no_modules_import_each_other_when_they_are_loaded(self) -> None:
-        graph = {name_of(path): set(imports(path, is_anywhere=False)) for path in ROOT.rglob("*.py")}
+    def test_no_modules_import_each_other_not_even_late_or_for_annotations(self) -> None:
+        graph = {name_of(path): set(imports(path)) - {name_of(path)} for path in ROOT.rglob("*.py")}
         self.assertIn("vizd.service", graphlib.TopologicalSorter(graph).static_order())
 
     def test_only_the_websocket_module_imports_autobahn(self) -> None:

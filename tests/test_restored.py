@@ -17,7 +17,7 @@ from vizd.diagnosis.findings import keyframe as insight_keyframe
 from vizd.diagnosis.findings.cases import Cases
 from vizd.diagnosis.findings.finding import FindingStore
 from vizd.diagnosis.findings.rule import Subjects
-from vizd.diagnosis.findings.thresholds import parse_thresholds
+from vizd.diagnosis.findings.thresholds_file import parse_thresholds
 from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 from vizd.diagnosis.verdicts.status_history import StatusHistory

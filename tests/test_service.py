@@ -16,7 +16,7 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.daemon import Publisher, close_of, hear, hear_events
 from tests.support.suspend import simulate_suspend
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.eventlog.marks import PublisherMark
 from vizd.service import CannotStart, Vizd
 
@@ -37,7 +37,7 @@ class ServiceTests(TestCase):
 
     def make(self, **options: str) -> Vizd:
         given = {"port": "0", "grpc-port": "0", "interface": "127.0.0.1", "coalesce-ms": "10"} | options
-        return Vizd(Config.read(given, {}), reactor, wall_ms=self.tell_time)
+        return Vizd(read_config(given, {}), reactor, wall_ms=self.tell_time)
 
     def tell_time(self) -> int:
         """Return the time of a clock that advances each time it is read."""

@@ -21,7 +21,7 @@ from vizd.ingest.allowance import CpuTimes
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.state.newest.projection import Projection
-from vizd.stream.interfaces import IEncoder
+from vizd.stream.encoding import IEncoder
 from vizd.web.admission import Admission
 from vizd.web.endpoints.history import HistoryEndpoint
 from vizd.web.service import HttpService

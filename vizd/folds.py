@@ -133,7 +133,7 @@ class Folds:
         self.cluster = Cluster(
             self.coverage,
             self.timeline,
-            election_ms=thresholds.values_of(ShardWithoutLeader)["after_s"] * 1_000,
+            election_ms=ShardWithoutLeader.values_in(thresholds)["after_s"] * 1_000,
             forget_after_ms=thresholds.forget_after_ms,
             replication_factor=thresholds.replication_factor,
         )

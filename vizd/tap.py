@@ -23,6 +23,8 @@ from vizd.access.reloader import Reloader
 from vizd.config.environment import service_links
 from vizd.config.option import Option
 from vizd.config.options import OPTIONS, Config
+from vizd.config.reading import read_config
+from vizd.config.setting_warnings import setting_warnings
 from vizd.config.start_checks import directory_warnings, receiver_severities, start_problem
 from vizd.config.unknown_options import unknown_option_hint
 from vizd.daemon.garbage_collection import GarbageCollection
@@ -70,7 +72,7 @@ class Options(UsageOptions):
 
     synopsis = "[options]"
     longdesc = "Receives events from the nodes of a NoriKV cluster, and sends them to dashboards."
-    # No option has a short name, or a default here: ``Config.read`` looks at the variables before it uses a default.
+    # No option has a short name, or a default here: ``read_config`` looks at the variables before it uses a default.
     optParameters = [  # noqa: RUF012
         [option.name, None, None, _help_text(option)] for option in OPTIONS if not option.is_flag
     ]
@@ -131,7 +133,7 @@ class Options(UsageOptions):
         # blocked standard error would stop the thread that accepts nodes.
         os.environ.setdefault("GRPC_VERBOSITY", "NONE")
         try:
-            self.config = Config.read(self, os.environ, self._given)
+            self.config = read_config(self, os.environ, self._given)
             require_server_names()
         except ValueError as error:
             raise SystemExit(f"vizd: {error}") from None
@@ -156,7 +158,7 @@ def _import_observer_factory(name: str) -> Any:
 
 def _report_check_and_exit(config: Config) -> NoReturn:
     """Print the result of ``--check`` for a configuration that could be read."""
-    for text in (*config.warnings(), *directory_warnings(config)):
+    for text in (*setting_warnings(config), *directory_warnings(config)):
         print(f"vizd: warning: {text}", file=sys.stderr)  # noqa: T201
     problem = start_problem(config)
     if problem is not None:

@@ -12,7 +12,7 @@ from bench.harness.fresh import in_fresh_process
 from bench.harness.logged import Filler
 from bench.harness.simulated import NODES
 from tests.support.processes.redis_server import RedisServer
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, STREAM
 
 __all__ = ["late"]
@@ -68,7 +68,7 @@ def _fill(url: str, minutes: int, rate: int) -> int:
     found: list[Any] = []
 
     async def work() -> int:
-        config = Config.read({"redis-url": url, "buffer-mb": str(MAX_MB), "coalesce-ms": "10"}, {})
+        config = read_config({"redis-url": url, "buffer-mb": str(MAX_MB), "coalesce-ms": "10"}, {})
         shared = await open_shared_log(config, reactor)
         for node in range(1, NODES + 1):
             await shared.log.nodes.claim(node)

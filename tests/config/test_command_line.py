@@ -9,6 +9,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.config.option import ConfigError
 from vizd.config.options import Config
+from vizd.config.reading import read_config
+from vizd.config.setting_warnings import setting_warnings
 from vizd.diagnosis.notify.receivers_file import read_all_receivers
 from vizd.tap import Options
 
@@ -33,7 +35,7 @@ class CommandLineTests(SynchronousTestCase):
             ("http://a.example.:000080", "a.example"),
         ):
             config = parsed(f"--public-url={url}", "--allowed-hosts=inner")
-            self.assertEqual((config.allowed_hosts, config.warnings()), ({host, "inner"}, []))
+            self.assertEqual((config.allowed_hosts, setting_warnings(config)), ({host, "inner"}, []))
 
     def test_a_public_url_whose_host_no_request_can_name_allows_nothing(self) -> None:
         self.assertEqual(parsed("--public-url=http://a.example..").allowed_hosts, frozenset())
@@ -48,13 +50,13 @@ class CommandLineTests(SynchronousTestCase):
     def test_an_allowed_host_that_looks_like_a_wildcard_is_accepted_with_a_warning(self) -> None:
         for given, host in ((".example.org", ".example.org"), ("0.0.0.0:9090", "0.0.0.0"), ("[::]", "::")):
             config = parsed(f"--allowed-hosts=viz.example.org,{given}")
-            [warning] = config.warnings()
+            [warning] = setting_warnings(config)
             self.assertIn(f"--allowed-hosts: '{host}' is not a wildcard", warning)
             self.assertEqual(config.allowed_hosts, {"viz.example.org", host})
 
     def test_watched_addresses_add_up(self) -> None:
         config = parsed("--watch=a,b", "--watch", "b,c")
-        self.assertEqual(([address.host for address in config.watch], config.warnings()), (["a", "b", "c"], []))
+        self.assertEqual(([address.host for address in config.watch], setting_warnings(config)), (["a", "b", "c"], []))
 
     def test_files_of_receivers_add_up_and_a_url_counts_once(self) -> None:
         Path("one").write_text("json://a.example/")
@@ -73,9 +75,9 @@ class CommandLineTests(SynchronousTestCase):
     def test_notifications_with_redis_need_a_directory(self) -> None:
         Path("one").write_text("json://a.example/")
         options = {"redis-url": "redis://localhost"}
-        error = self.assertRaises(ConfigError, Config.read, options, {"VIZD_NOTIFY_FILE": "one"})
+        error = self.assertRaises(ConfigError, read_config, options, {"VIZD_NOTIFY_FILE": "one"})
         self.assertRegex(str(error), "needs --default-data-dir.*in a container, that must be a volume")
-        config = Config.read(options | {"default-data-dir": "data"}, {"VIZD_NOTIFY_FILE": "one"})
+        config = read_config(options | {"default-data-dir": "data"}, {"VIZD_NOTIFY_FILE": "one"})
         self.assertIsNone(config.data_dir)
 
     def test_notifications_need_a_stored_log_or_a_demo(self) -> None:
@@ -83,13 +85,13 @@ class CommandLineTests(SynchronousTestCase):
         for option in "--data-dir=data", "--default-data-dir=data", "--demo":
             self.assertEqual(len(parsed("--notify-file=one", option).notify_file), 1)
         for options, environment in ({}, {}), ({"default-data-dir": "data"}, {"VIZD_DATA_DIR": ""}):
-            error = self.assertRaises(ConfigError, Config.read, options, environment | {"VIZD_NOTIFY_FILE": "one"})
+            error = self.assertRaises(ConfigError, read_config, options, environment | {"VIZD_NOTIFY_FILE": "one"})
             self.assertRegex(str(error), "--notify-file needs a stored log.* add --data-dir")
 
     def test_of_another_option_the_last_value_counts_with_a_warning(self) -> None:
         config = parsed("--port=1", "--port=2")
         self.assertEqual(config.port, 2)
-        self.assertEqual(config.warnings(), ["--port is given 2 times, and only the last one counts"])
+        self.assertEqual(setting_warnings(config), ["--port is given 2 times, and only the last one counts"])
 
     def test_an_invalid_earlier_value_is_refused(self) -> None:
         with self.assertRaises(SystemExit) as raised:

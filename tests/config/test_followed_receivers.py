@@ -7,7 +7,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.config.followed_receivers import ReceiversFile
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.diagnosis.notify import receivers_file
 
 ONE = "json://127.0.0.1/one\n"
@@ -48,7 +48,7 @@ class ReceiversFileTests(SynchronousTestCase):
         os.mkfifo(self.path)
         writer = threading.Thread(target=self.path.write_text, args=[ONE], daemon=True)
         writer.start()
-        Config.read({"notify-file": str(self.path), "data-dir": self.mktemp()}, {})
+        read_config({"notify-file": str(self.path), "data-dir": self.mktemp()}, {})
         file = ReceiversFile(self.path, "", 0)
         for _ in range(3):
             file.reload()

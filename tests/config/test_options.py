@@ -12,7 +12,9 @@ from tests.support.certificates import Authority
 from tests.support.search import examples, given
 from vizd.config import defaults
 from vizd.config.option import ConfigError
-from vizd.config.options import OPTIONS, Config
+from vizd.config.options import OPTIONS
+from vizd.config.reading import read_config
+from vizd.config.setting_warnings import setting_warnings
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.tap import Options
@@ -190,7 +192,7 @@ class ConfigTests(SynchronousTestCase):
         self.assertEqual({option.name for option in OPTIONS}, set(CASES))
 
     def test_every_option_has_its_default(self) -> None:
-        config = Config.read({}, {})
+        config = read_config({}, {})
         for option in OPTIONS:
             default = CASES[option.name].default
             if not option.name.endswith("interface"):
@@ -211,7 +213,7 @@ class ConfigTests(SynchronousTestCase):
                     others = {name: path for name, path in PROTECTED.items() if name != option.name}
                     if option.name.startswith("keep-incidents"):
                         others["incident-dir"] = "incidents"
-                    config = Config.read(others | options, environment)
+                    config = read_config(others | options, environment)
                     self.assertEqual(getattr(config, option.attribute), value, (options, environment))
 
     def test_a_variable_has_the_options_name(self) -> None:
@@ -221,13 +223,13 @@ class ConfigTests(SynchronousTestCase):
         )
 
     def test_an_empty_variable_counts_as_not_set(self) -> None:
-        self.assertEqual(Config.read({}, {option.variable: "" for option in OPTIONS}), Config.read({}, {}))
+        self.assertEqual(read_config({}, {option.variable: "" for option in OPTIONS}), read_config({}, {}))
 
     def test_a_port_that_kubernetes_has_set_counts_as_not_set(self) -> None:
         links = {"VIZD_PORT": "tcp://10.96.0.7:80", "VIZD_GRPC_PORT": "tcp://10.96.0.7:81"}
-        self.assertEqual(Config.read({}, links), Config.read({}, {}))
+        self.assertEqual(read_config({}, links), read_config({}, {}))
         with self.assertRaises(ConfigError):
-            Config.read({"port": links["VIZD_PORT"]}, {})
+            read_config({"port": links["VIZD_PORT"]}, {})
 
     def test_an_invalid_value_is_an_error_of_one_line_with_its_source_and_a_valid_value(self) -> None:
         for option in OPTIONS:
@@ -237,7 +239,7 @@ class ConfigTests(SynchronousTestCase):
                     sources.append((option.variable, {}, {option.variable: text}))
                 for source, options, environment in sources:
                     with self.assertRaises(ConfigError) as raised:
-                        Config.read(options, environment)
+                        read_config(options, environment)
                     message = str(raised.exception)
                     shown = "its value" if option.is_secret else repr(text[:200])
                     self.assertTrue(message.startswith(f"{source}: {shown} is wrong: "), message)
@@ -249,31 +251,31 @@ class ConfigTests(SynchronousTestCase):
     @given(st.sampled_from(OPTIONS), st.text(max_size=30))
     def test_any_text_is_valid_or_an_error_of_one_line(self, option: Any, text: str) -> None:
         try:
-            Config.read({option.name: text}, {})
+            read_config({option.name: text}, {})
         except ConfigError as error:
             self.assertEqual(len(str(error).splitlines()), 1)
 
     def test_the_two_ports_must_be_different(self) -> None:
         with self.assertRaises(ConfigError) as raised:
-            Config.read({"port": "9000", "grpc-port": "9000"}, {})
+            read_config({"port": "9000", "grpc-port": "9000"}, {})
         self.assertIn("--port and --grpc-port", str(raised.exception))
-        self.assertEqual(Config.read({"port": "0", "grpc-port": "0"}, {}).port, 0)
+        self.assertEqual(read_config({"port": "0", "grpc-port": "0"}, {}).port, 0)
 
     def test_the_default_interface_is_loopback_with_ipv6_if_the_machine_has_it(self) -> None:
         for has_ipv6, right in ((True, ("127.0.0.1", "::1")), (False, ("127.0.0.1",))):
             self.patch(defaults, "has_ipv6_loopback", lambda has_ipv6=has_ipv6: has_ipv6)
             for options in ({}, {"interface": "localhost"}):
-                config = Config.read(options, {})
+                config = read_config(options, {})
                 self.assertEqual((config.interface, config.grpc_interface), (right, right))
-                self.assertEqual(config.warnings(), [])
+                self.assertEqual(setting_warnings(config), [])
 
     def test_grpc_interface_defaults_to_interface(self) -> None:
-        self.assertEqual(Config.read({"interface": "10.1.2.3"} | PROTECTED, {}).grpc_interface, ("10.1.2.3",))
-        config = Config.read({"interface": "10.1.2.3", "grpc-interface": "127.0.0.1"} | PROTECTED, {})
+        self.assertEqual(read_config({"interface": "10.1.2.3"} | PROTECTED, {}).grpc_interface, ("10.1.2.3",))
+        config = read_config({"interface": "10.1.2.3", "grpc-interface": "127.0.0.1"} | PROTECTED, {})
         self.assertEqual((config.interface, config.grpc_interface), (("10.1.2.3",), ("127.0.0.1",)))
 
     def test_a_mistyped_variable_is_refused_with_the_right_name(self) -> None:
-        error = self.assertRaises(ConfigError, Config.read, {}, {"VIZD_DATADIR": "data"})
+        error = self.assertRaises(ConfigError, read_config, {}, {"VIZD_DATADIR": "data"})
         self.assertEqual(str(error), "VIZD_DATADIR is not a variable of the daemon: use VIZD_DATA_DIR")
 
     def test_the_variables_of_other_programs_are_accepted_only_beside_the_setting_that_they_suggest(self) -> None:
@@ -284,29 +286,29 @@ class ConfigTests(SynchronousTestCase):
             ("VIZD_REDIS_HOST", redis),
             ("VIZD_REDIS_PASSWORD", redis),
         ):
-            Config.read(options, {name: "secret"})
-            error = self.assertRaises(ConfigError, Config.read, {}, {name: "secret"})
+            read_config(options, {name: "secret"})
+            error = self.assertRaises(ConfigError, read_config, {}, {name: "secret"})
             self.assertIn(f"{name} is not a variable", str(error))
             self.assertNotIn("secret", str(error))
 
     def test_only_a_port_can_be_the_address_of_a_service(self) -> None:
         for name in "VIZD_REDIS_URL", "VIZD_REDIS_ADDRESS":
-            self.assertIn(name, str(self.assertRaises(ConfigError, Config.read, {}, {name: "tcp://redis:6379"})))
+            self.assertIn(name, str(self.assertRaises(ConfigError, read_config, {}, {name: "tcp://redis:6379"})))
 
     def test_a_pipe_is_refused_by_name_for_a_file_that_is_read_again(self) -> None:
         pipe = self.mktemp()
         os.mkfifo(pipe)
         for name in "token-file", "publish-token-file", "operator-token-file", "tls-cert":
-            error = self.assertRaises(ConfigError, Config.read, {name: pipe}, {})
+            error = self.assertRaises(ConfigError, read_config, {name: pipe}, {})
             self.assertRegex(str(error), f"^--{name}: .* it is a pipe")
 
 
 class ArchiveTests(SynchronousTestCase):
     def test_with_redis_the_archive_is_in_the_default_directory_unless_another_one_is_given(self) -> None:
         options = {"redis-url": "redis://h", "default-data-dir": "/state", "keep-incidents-days": "90"}
-        self.assertEqual(Config.read(options, {}).archive_dir, Path("/state/incidents"))
-        self.assertEqual(Config.read(options | {"incident-dir": "/other"}, {}).archive_dir, Path("/other"))
-        self.assertIsNone(Config.read(options | {"keep-incidents-days": "0"}, {}).archive_dir)
+        self.assertEqual(read_config(options, {}).archive_dir, Path("/state/incidents"))
+        self.assertEqual(read_config(options | {"incident-dir": "/other"}, {}).archive_dir, Path("/other"))
+        self.assertIsNone(read_config(options | {"keep-incidents-days": "0"}, {}).archive_dir)
 
     def test_a_limit_without_an_archive_is_refused_unless_it_turns_the_archive_off(self) -> None:
         for options, environment in (
@@ -314,13 +316,13 @@ class ArchiveTests(SynchronousTestCase):
             ({"redis-url": "redis://h"}, {"VIZD_KEEP_INCIDENTS_MB": "9"}),
             ({"default-data-dir": "/state", "keep-incidents-mb": "9"}, {"VIZD_DATA_DIR": ""}),
         ):
-            self.assertIn("add --incident-dir", str(self.assertRaises(ConfigError, Config.read, options, environment)))
-        Config.read({"keep-incidents-days": "0", "keep-incidents-mb": "9"}, {})
+            self.assertIn("add --incident-dir", str(self.assertRaises(ConfigError, read_config, options, environment)))
+        read_config({"keep-incidents-days": "0", "keep-incidents-mb": "9"}, {})
 
 
 class OriginTests(SynchronousTestCase):
     def test_the_error_about_an_origin_with_a_path_names_the_path(self) -> None:
-        error = self.assertRaises(ConfigError, Config.read, {"allowed-origins": "https://a.example/app"}, {})
+        error = self.assertRaises(ConfigError, read_config, {"allowed-origins": "https://a.example/app"}, {})
         self.assertIn("has a path: use only scheme://host[:port]", str(error))
 
 
@@ -328,7 +330,7 @@ class ShellSyntaxTests(SynchronousTestCase):
     """Variables with quotes or a comment, which ``docker run --env-file`` keeps."""
 
     def refusal(self, variable: str, text: str) -> str:
-        return str(self.assertRaises(ConfigError, Config.read, {}, {variable: text}))
+        return str(self.assertRaises(ConfigError, read_config, {}, {variable: text}))
 
     def test_quotes_are_refused_in_every_variable(self) -> None:
         for option in OPTIONS:
@@ -351,8 +353,8 @@ class ShellSyntaxTests(SynchronousTestCase):
                 self.assertIn(f"has stored data in {str(Path(text).absolute())!r}", self.refusal(variable, text))
 
     def test_a_number_sign_within_a_word_or_in_an_option_is_accepted(self) -> None:
-        self.assertEqual(Config.read({}, {"VIZD_CLUSTER_NAME": "prod#2"}).cluster_name, "prod#2")
-        config = Config.read({"cluster-name": "prod #2"}, {"VIZD_CLUSTER_NAME": "prod # old"})
+        self.assertEqual(read_config({}, {"VIZD_CLUSTER_NAME": "prod#2"}).cluster_name, "prod#2")
+        config = read_config({"cluster-name": "prod #2"}, {"VIZD_CLUSTER_NAME": "prod # old"})
         self.assertEqual(config.cluster_name, "prod #2")
 
 
@@ -368,12 +370,12 @@ class RustLogTests(SynchronousTestCase):
             "debug": "info",
             "norikv_server=debug,norikv_vizd_client=debug": "info",
         }.items():
-            self.assertEqual(Config.read({}, {"RUST_LOG": text}).log_level, level, text)
+            self.assertEqual(read_config({}, {"RUST_LOG": text}).log_level, level, text)
 
     def test_the_option_and_its_variable_take_precedence(self) -> None:
         rust = {"RUST_LOG": "norikv_vizd=debug"}
-        self.assertEqual(Config.read({"log-level": "info"}, rust).log_level, "info")
-        self.assertEqual(Config.read({}, rust | {"VIZD_LOG_LEVEL": "info"}).log_level, "info")
+        self.assertEqual(read_config({"log-level": "info"}, rust).log_level, "info")
+        self.assertEqual(read_config({}, rust | {"VIZD_LOG_LEVEL": "info"}).log_level, "info")
 
 
 class AccessTests(SynchronousTestCase):
@@ -382,10 +384,10 @@ class AccessTests(SynchronousTestCase):
     def refusal(self, **options: str) -> str:
         """Return the error; an empty text if the options are accepted, which they have to be without a warning."""
         try:
-            config = Config.read({name.replace("_", "-"): text for name, text in options.items()}, {})
+            config = read_config({name.replace("_", "-"): text for name, text in options.items()}, {})
         except ConfigError as error:
             return str(error)
-        self.assertEqual(config.warnings(), [])
+        self.assertEqual(setting_warnings(config), [])
         return ""
 
     def test_a_loopback_interface_needs_no_token(self) -> None:
@@ -430,16 +432,16 @@ class TlsTests(TestCase):
 
     def refusal(self, **options: str) -> str:
         with self.assertRaises(ConfigError) as raised:
-            Config.read({name.replace("_", "-"): text for name, text in options.items()}, {})
+            read_config({name.replace("_", "-"): text for name, text in options.items()}, {})
         self.assertNotIn("\n", str(raised.exception))
         self.assertIn(" use ", str(raised.exception))
         return str(raised.exception)
 
     def test_a_certificate_with_its_key_is_accepted_with_and_without_a_client_ca(self) -> None:
         options = {"tls-cert": self.cert, "tls-key": self.key, "interface": "0.0.0.0"} | PROTECTED
-        config = Config.read(options, {})
+        config = read_config(options, {})
         self.assertEqual((config.tls_cert, config.tls_key), (Path(self.cert).absolute(), Path(self.key).absolute()))
-        self.assertEqual(Config.read(options | {"tls-client-ca": self.ca}, {}).tls_client_ca, Path(self.ca).absolute())
+        self.assertEqual(read_config(options | {"tls-client-ca": self.ca}, {}).tls_client_ca, Path(self.ca).absolute())
 
     def test_tls_alone_is_no_access_control_and_a_client_ca_protects_only_publishing(self) -> None:
         options = {"tls-cert": self.cert, "tls-key": self.key, "interface": "0.0.0.0"}
@@ -447,7 +449,7 @@ class TlsTests(TestCase):
         options["tls-client-ca"] = self.ca
         self.assertIn("read on the HTTP port: use --token-file (VIZD_TOKEN_FILE);", self.refusal(**options))
         # Nodes then need their certificate and one of these tokens.
-        self.assertEqual(Config.read(options | {"token-file": str(TOKENS)}, {}).publish_token_file, TOKENS)
+        self.assertEqual(read_config(options | {"token-file": str(TOKENS)}, {}).publish_token_file, TOKENS)
 
     def test_incomplete_sets_of_options_are_refused(self) -> None:
         self.assertIn("--tls-cert is given and --tls-key is not", self.refusal(tls_cert=self.cert))
@@ -468,7 +470,7 @@ class TlsTests(TestCase):
 
     def test_an_expired_certificate_is_a_warning(self) -> None:
         cert, key = map(str, self.authority.signed("localhost", begins_days=-9, ends_days=-1))
-        (warning,) = Config.read({"tls-cert": cert, "tls-key": key}, {}).warnings()
+        (warning,) = setting_warnings(read_config({"tls-cert": cert, "tls-key": key}, {}))
         self.assertIn(cert, warning)
         self.assertIn("expired at", warning)
 
@@ -478,13 +480,13 @@ class RedisTests(TestCase):
 
     def refusal(self, **options: str) -> str:
         with self.assertRaises(ConfigError) as raised:
-            Config.read({name.replace("_", "-"): text for name, text in options.items()}, {})
+            read_config({name.replace("_", "-"): text for name, text in options.items()}, {})
         return str(raised.exception)
 
     def test_a_password_is_in_no_message(self) -> None:
         for text in ("redis://:s3cret@h:port", "redis://:s3cret", "s3cret@h", "redis://a:s3cret@h?x"):
             self.assertNotIn("s3cret", self.refusal(redis_url=text))
-        config = Config.read({"redis-url": "rediss://me:s3cret@h/2"}, {})
+        config = read_config({"redis-url": "rediss://me:s3cret@h/2"}, {})
         self.assertEqual(str(config.redis_url), "rediss://h:6379/2")
         self.assertNotIn("s3cret", repr(config))
 
@@ -496,7 +498,7 @@ class RedisTests(TestCase):
         self.assertIn("--redis-ca is given", self.refusal(redis_ca=authority))
         self.assertIn("--redis-ca is given", self.refusal(redis_ca=authority, redis_url="redis://h"))
         self.assertEqual(
-            Config.read({"redis-ca": authority, "redis-url": "rediss://h"}, {}).redis_ca, Path(authority).absolute()
+            read_config({"redis-ca": authority, "redis-url": "rediss://h"}, {}).redis_ca, Path(authority).absolute()
         )
 
 
@@ -511,7 +513,7 @@ class InsightConfigTests(TestCase):
     def refusal(self, content: bytes) -> str:
         path = self.written(content)
         with self.assertRaises(ConfigError) as raised:
-            Config.read({"insight-config": path}, {})
+            read_config({"insight-config": path}, {})
         message = str(raised.exception)
         self.assertIn(repr(path), message)
         self.assertNotIn("\n", message)
@@ -526,7 +528,7 @@ class InsightConfigTests(TestCase):
     def test_a_file_that_is_too_large_or_not_text_is_refused(self) -> None:
         self.assertEqual(self.refusal(b" " * 65_537), "it is over 65536 bytes long; use a file of thresholds in JSON")
         self.assertIn("it is not JSON: Expecting value in line 1, column 7", self.refusal(b'{"a": \xff}'))
-        self.assertEqual(Config.read({"insight-config": self.written(b"{}" + b" " * 65_534)}, {}).port, 9090)
+        self.assertEqual(read_config({"insight-config": self.written(b"{}" + b" " * 65_534)}, {}).port, 9090)
 
     def test_check_includes_the_file(self) -> None:
         path = self.written(b'{"no-such-rule": {}}')

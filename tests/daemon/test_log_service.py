@@ -20,7 +20,7 @@ from tests.support.folds.strategies import LOUD, SPICES, Step, WindowWriter, spi
 from tests.support.folds.windows import mark
 from tests.support.log_lines import logged
 from tests.support.search import examples, given
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.daemon.log_service import known_publishers, open_log
 from vizd.eventlog import segment
 from vizd.eventlog.disk.log import DiskLog
@@ -43,7 +43,7 @@ class RestartTests(SynchronousTestCase):
         self.patch(segment, "PIECES_PER_APPEND", 30)
 
     def open(self, directory: Path, buffer_minutes: int = 60) -> tuple[DiskLog, Folds]:
-        config = Config.read({"data-dir": str(directory), "buffer-minutes": str(buffer_minutes)}, {})
+        config = read_config({"data-dir": str(directory), "buffer-minutes": str(buffer_minutes)}, {})
         folds = Folds(Settings(config.buffer_minutes * 60_000))
         log = open_log(config, folds, Registry(), Clock())
         assert isinstance(log, DiskLog)

@@ -15,7 +15,7 @@ from tests.support.folds.state_model import view_contents
 from tests.support.log_lines import logged
 from tests.support.processes.redis_server import RedisServer
 from vizd.client.publisher import Publisher as Client
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.daemon import shared_log as shared_module
 from vizd.daemon.log_service import known_publishers
 from vizd.daemon.shared_log import SharedLog, open_shared_log
@@ -39,7 +39,7 @@ class LateTests(TestCase):
         self.addCleanup(self.server.close)
 
     async def opened(self, minutes: str = "2") -> SharedLog:
-        config = Config.read({"redis-url": self.server.url, "buffer-minutes": minutes, "coalesce-ms": "10"}, {})
+        config = read_config({"redis-url": self.server.url, "buffer-minutes": minutes, "coalesce-ms": "10"}, {})
         shared = await open_shared_log(config, reactor)
         self.addCleanup(shared.log.close)
         return shared
@@ -157,7 +157,7 @@ class WrongClockTests(TestCase):
         server = RedisServer(keeps=False)
         self.addCleanup(server.close)
         options = {"redis-url": server.url, "port": "0", "grpc-port": "0", "interface": "127.0.0.1"}
-        config = Config.read(options, {})
+        config = read_config(options, {})
         shared = await open_shared_log(config, reactor)
         daemon = Vizd(config, reactor, wall_ms=lambda: time.time_ns() // 1_000_000 - 3_600_000, shared=shared)
         daemon.startService()

@@ -17,7 +17,7 @@ from tests.support.notifications import expiry_in
 from tests.support.watch.requests import requests_event
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.notify.pages import Page
 from vizd.eventlog.marks import CLOSED, PublisherId, PublisherMark, SilenceRequest
@@ -68,7 +68,7 @@ class CollectorTests(SynchronousTestCase):
             present=Present(folds.silences, folds.cluster),
             expiries=lambda: [expiry_in(days=1)],
         )
-        config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
+        config = read_config({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
         sent = {("1", "Slack", "sent", "Team chat"): 1}
         page = Page("x.1", "critical", "prod", "2 died.", "Start it.", "node-dead", (2,), "https://v.example", at_ms=0)

@@ -14,8 +14,7 @@ from tests.support.events.strategies import good
 from tests.support.search import given
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
-from vizd.stream.encoding import JSON, MESSAGEPACK
-from vizd.stream.interfaces import IEncoder
+from vizd.stream.encoding import JSON, MESSAGEPACK, IEncoder
 
 COUNTS = (1, 2, 3, 4, 5, 6, 7, 8, 9, 10)
 

@@ -27,6 +27,7 @@ from tests.support.web.webhook import Webhook
 from vizd.access.tokens import REVOKE_AFTER_S, TokenFile
 from vizd.config.followed_receivers import ReceiversFile
 from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.daemon.installation import has_run_before
 from vizd.diagnosis.archive.directory import Directory
 from vizd.eventlog.disk.repair import Replacement
@@ -47,7 +48,7 @@ def python_for_all() -> str:
 
 
 def config_with(directory: Path) -> Config:
-    return replace(Config.read({}, {}), default_data_dir=directory)
+    return replace(read_config({}, {}), default_data_dir=directory)
 
 
 @contextlib.contextmanager

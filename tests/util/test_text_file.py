@@ -16,7 +16,7 @@ from vizd.access.tokens import TokenFile
 from vizd.client.address import Address
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.publisher import Publisher
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.util.text_file import decode_text
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
@@ -61,7 +61,7 @@ class TextFiles(SynchronousTestCase):
 
     def test_thresholds_are_read_also_with_a_fraction_of_zero(self) -> None:
         for content in saved(json.dumps({"node-silent": {"after_s": 7.0}}, indent=2)):
-            config = Config.read({"insight-config": str(self.file(content))}, {})
+            config = read_config({"insight-config": str(self.file(content))}, {})
             self.assertEqual(config.insight_config, Thresholds({"node-silent": {"after_s": 7}}))
             self.assertIs(type(config.insight_config.values_by_rule["node-silent"]["after_s"]), int)
 

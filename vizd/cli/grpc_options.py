@@ -16,6 +16,7 @@ from click.core import ParameterSource
 from vizd.cli.credential_file import CREDENTIAL_FILE
 from vizd.cli.options import Command, CommonOptions
 from vizd.cli.running import exit_with_error
+from vizd.cli.text import LOCAL_HOSTS
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
     from vizd.client.credentials import Token
 
 __all__ = [
-    "LOCAL_HOSTS",
     "OperatorAccess",
     "grpc_target",
     "grpc_credentials",
@@ -41,8 +41,6 @@ __all__ = [
 ]
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
-LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
-"""With one of these hosts, ``--url`` names the same machine as the default of ``--grpc``."""
 
 with_grpc_target = click.option(
     "--grpc", "target", default="127.0.0.1:9091", show_default=True, metavar="HOST:PORT", help="gRPC port of the daemon"

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from rich.cells import cell_len, chop_cells
 
-from vizd.cli.grpc_options import LOCAL_HOSTS
+from vizd.cli.text import LOCAL_HOSTS
 from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import two_units_text
 

@@ -7,7 +7,10 @@ from rich.cells import cell_len
 
 from vizd.util.printable import escape_unprintable
 
-__all__ = ["file_name_text", "join_sentences", "quantity_text", "without_isolates", "wrap"]
+__all__ = ["LOCAL_HOSTS", "file_name_text", "join_sentences", "quantity_text", "without_isolates", "wrap"]
+
+LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
+"""With one of these hosts, ``--url`` names the same machine as the default of ``--grpc``."""
 
 _NARROW_INDENT = 2
 """Replaces an indent that would take more than half of a line."""

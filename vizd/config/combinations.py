@@ -2,12 +2,9 @@
 
 import ipaddress
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from vizd.config.option import ConfigError, Option
-
-if TYPE_CHECKING:
-    from vizd.config.options import Config
+from vizd.config.options import Config
 
 __all__ = ["check_combinations"]
 

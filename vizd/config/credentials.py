@@ -17,6 +17,7 @@ from vizd.access.renewable import Renewable
 from vizd.access.tokens import TokenFile
 from vizd.config.options import Config
 from vizd.config.port_certificates import ClientAuthorities, ServedCertificate
+from vizd.config.setting_warnings import setting_warnings
 from vizd.ingest.tls import ServerTls
 from vizd.util.tls_client import read_default_authorities
 from vizd.web.tls import TlsConnectionCreator
@@ -115,7 +116,7 @@ class Credentials:
             redis_certificate=redis_certificate,
             certificates=certificates,
             receivers_files=_read_receivers(config.notify_file or (), config.cluster_name or ""),
-            warnings=config.warnings(),
+            warnings=setting_warnings(config),
             grpc_problem=config.grpc_problem(),
         )
 

@@ -152,7 +152,8 @@ def _is_http_url(text: str) -> bool:
 
 def thresholds_file(name: str) -> Thresholds:
     """Return the thresholds in a JSON file."""
-    from vizd.diagnosis.findings.thresholds import parse_thresholds
+    # Imported here because it loads the rules, which is slow.
+    from vizd.diagnosis.findings.thresholds_file import parse_thresholds
 
     advice = "use a file of thresholds in JSON"
     content = read_limited(_expand_home(name), _MAX_THRESHOLDS_BYTES, advice, allows_pipe=True)

@@ -1,21 +1,17 @@
 """Finds settings that work, but are probably not intended."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from vizd.access.hosts import WILDCARDS
-
-if TYPE_CHECKING:
-    from vizd.config.options import Config
+from vizd.config.options import Config
 
 __all__ = ["setting_warnings"]
 
 
-def setting_warnings(config: Config) -> Iterator[str]:
-    """Yield a line for each one. This reads the files of certificates and receivers."""
-    yield from _allowed_host_warnings(config)
-    yield from _certificate_warnings(config)
-    yield from _receiver_warnings(config)
+def setting_warnings(config: Config) -> list[str]:
+    """Return a line for each one. This reads the files of certificates and receivers."""
+    of_files = [*_certificate_warnings(config), *_receiver_warnings(config)]
+    return [*config.reading_warnings, *_allowed_host_warnings(config), *of_files]
 
 
 def _allowed_host_warnings(config: Config) -> Iterator[str]:

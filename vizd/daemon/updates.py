@@ -15,8 +15,8 @@ from vizd.diagnosis.findings.fold import Insight
 from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident, Summary
 from vizd.diagnosis.incidents.present import Present
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import Frame, FrameCache
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.position import position_to_text
 from vizd.stream.updates import ClientUpdates
 from vizd.util.bounded import BoundedCache

@@ -9,13 +9,12 @@ from typing import Any
 
 import msgpack
 import msgspec
-from zope.interface import implementer
+from zope.interface import Attribute, Interface, implementer
 
 from vizd.events.catalogue import TYPES
 from vizd.events.json_layout import split_events
-from vizd.stream.interfaces import IEncoder
 
-__all__ = ["JSON", "MESSAGEPACK"]
+__all__ = ["JSON", "MESSAGEPACK", "IEncoder"]
 
 _parse_json = msgspec.json.Decoder().decode
 _pack_messagepack = msgspec.msgpack.Encoder().encode
@@ -24,6 +23,29 @@ _COUNT_KEYS = [f"{event_type.count_name}_count" for event_type in TYPES]
 _JSON_SUMMARY = ",".join(f'"{key}":%d' for key in _COUNT_KEYS).encode()
 _JSON_DATA_END = b'],"summary":{' + _JSON_SUMMARY + b"}}"
 """What follows the events in ``data``, with a ``%d`` for each count."""
+
+
+class IEncoder(Interface):
+    """One encoding of messages."""
+
+    name: str = Attribute("The name, as in ``/api/stats``.")
+    is_binary: bool = Attribute("Whether its messages are binary frames.")
+
+    def message(fields: dict[str, Any]) -> bytes:
+        """Encode a message that is not a batch."""
+
+    def events(fragments: Sequence[bytes]) -> Sequence[bytes]:
+        """Encode events that are given as JSON."""
+
+    def data(start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]) -> bytes:
+        """Encode the ``data`` of a batch: ``window_start``, ``window_end``, ``events`` and ``summary``.
+
+        :param events: as returned by ``events``.
+        :param counts: by type, in the order of the catalogue.
+        """
+
+    def batch(data: bytes, extras: dict[str, Any]) -> bytes:
+        """Encode a ``batch`` with this ``data``, and the keys of ``extras`` after it."""
 
 
 @implementer(IEncoder)

@@ -17,10 +17,9 @@ from vizd.eventlog.window import Gap, Position, Window
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.messages import websocket as messages
 from vizd.messages.fields import message_fields
-from vizd.stream.encoding import JSON
+from vizd.stream.encoding import JSON, IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import gap_fields
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.position import position_to_text
 from vizd.util.bounded import BoundedCache
 

@@ -14,9 +14,10 @@ from zope.interface import implementer
 
 from vizd.eventlog.interfaces import NEVER_STALLING, ILog, as_stalling
 from vizd.eventlog.window import Position, Window
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_EVENTS, Frame, FrameCache, SelectedEvents, fits_in_batch
-from vizd.stream.interfaces import IEncoder, IReader, TooFarBehind
+from vizd.stream.interfaces import IReader, TooFarBehind
 
 __all__ = ["MAX_INTERVAL_MS", "NEAR_WINDOWS", "POSITION_INTERVAL_MS", "HeadReader"]
 

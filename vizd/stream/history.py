@@ -16,10 +16,10 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Page, PageLimits, Position, WindowContents
 from vizd.events.selection import IdSelection
 from vizd.messages import websocket as messages
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, SelectedEvents, make_batch, make_message, select_from_windows
 from vizd.stream.gaps import gap_fields, pending_gap, start_gap
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
 __all__ = [

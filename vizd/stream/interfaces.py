@@ -1,27 +1,24 @@
-"""The interfaces of encodings, live streams and shared readers.
+"""The interfaces of live streams and shared readers.
 
-Each has two implementations: JSON and MessagePack; a cursor and a reader for clients without a budget, and for clients
-with one. A session uses them without knowing which it has.
+Each has two implementations: one for clients without a budget, and one for clients with a budget. A session uses them
+without knowing which it has.
 
 ``now_ms`` is always the time by a monotonic clock, in milliseconds.
 """
 
-from __future__ import annotations
-
 from collections import Counter
-from collections.abc import Hashable, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Hashable
+from typing import Any, NamedTuple
 
 from zope.interface import Attribute, Interface
 
-if TYPE_CHECKING:
-    from vizd.eventlog.window import Page, Position
-    from vizd.stream.filter import Filter
-    from vizd.stream.frames import Frame
-    from vizd.stream.history import ReadRequest
-    from vizd.stream.snapshot import StateRequest
+from vizd.eventlog.window import Page, Position
+from vizd.stream.filter import Filter
+from vizd.stream.frames import Frame
+from vizd.stream.history import ReadRequest
+from vizd.stream.snapshot import StateRequest
 
-__all__ = ["ICursor", "IEncoder", "IReader", "StreamStart", "TooFarBehind"]
+__all__ = ["ICursor", "IReader", "StreamStart", "TooFarBehind"]
 
 
 class TooFarBehind(Exception):
@@ -37,29 +34,6 @@ class StreamStart(NamedTuple):
 
     position_text: str | None
     gap: Frame | None = None
-
-
-class IEncoder(Interface):
-    """One encoding of messages."""
-
-    name: str = Attribute("The name, as in ``/api/stats``.")
-    is_binary: bool = Attribute("Whether its messages are binary frames.")
-
-    def message(fields: dict[str, Any]) -> bytes:
-        """Encode a message that is not a batch."""
-
-    def events(fragments: Sequence[bytes]) -> Sequence[bytes]:
-        """Encode events that are given as JSON."""
-
-    def data(start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]) -> bytes:
-        """Encode the ``data`` of a batch: ``window_start``, ``window_end``, ``events`` and ``summary``.
-
-        :param events: as returned by ``events``.
-        :param counts: by type, in the order of the catalogue.
-        """
-
-    def batch(data: bytes, extras: dict[str, Any]) -> bytes:
-        """Encode a ``batch`` with this ``data``, and the keys of ``extras`` after it."""
 
 
 class ICursor(Interface):

@@ -22,12 +22,13 @@ from zope.interface import implementer
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.eventlog.window import Gap, Page, Position
 from vizd.state.newest.view import View
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_gap_message
 from vizd.stream.gaps import Skip, SkipReason, restart_gap, skipped_gap
 from vizd.stream.head_reader import HeadReader
 from vizd.stream.history import ReadRequest
-from vizd.stream.interfaces import ICursor, IEncoder, StreamStart
+from vizd.stream.interfaces import ICursor, StreamStart
 from vizd.stream.lag_limit import LagLimit
 from vizd.stream.page_reader import PageReader
 from vizd.stream.pending_state import PendingState, StateScope

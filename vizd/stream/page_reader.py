@@ -5,10 +5,10 @@ position changes only when it is sent.
 """
 
 from vizd.eventlog.window import END, Page, PageLimits, Position
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import EncodedPage, Frame, FrameCache
 from vizd.stream.head_reader import HeadReader
 from vizd.stream.history import PageRequest
-from vizd.stream.interfaces import IEncoder
 
 __all__ = ["CATCH_UP_WINDOWS", "PageReader"]
 

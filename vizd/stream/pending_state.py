@@ -16,9 +16,9 @@ from typing import Any, NamedTuple
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
 from vizd.state.newest.view import View
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import FrameCache
 from vizd.stream.head_reader import NEAR_WINDOWS, HeadReader
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import Snapshot, StateRequest
 
 __all__ = ["PendingState", "StateScope"]

@@ -22,11 +22,12 @@ from vizd.eventlog.interfaces import NEVER_STALLING, ILog, as_stalling
 from vizd.eventlog.window import Page
 from vizd.messages.websocket import Connected, Error, FromDaemon, LogStall, Pong
 from vizd.state.newest.view import View
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
 from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
 from vizd.stream.history import FindMissing, HistoryCursor, PageRequest, RangeWait, ReadRequest
-from vizd.stream.interfaces import ICursor, IEncoder
+from vizd.stream.interfaces import ICursor
 from vizd.stream.requests import (
     ClientMessage,
     FilterMessage,

@@ -17,9 +17,9 @@ from typing import Any, Protocol
 
 from vizd.eventlog.window import Position, count_by_type
 from vizd.state.newest.view import View
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.state_scan import OrderedStateScan
 
 __all__ = ["BATCH_EVENTS", "ScanStep", "Snapshot", "StateRequest", "ViewRequest"]

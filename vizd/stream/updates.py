@@ -2,8 +2,8 @@
 
 from typing import Protocol
 
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import Frame
-from vizd.stream.interfaces import IEncoder
 
 __all__ = ["ClientUpdates", "UpdateSource"]
 

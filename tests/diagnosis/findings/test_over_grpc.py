@@ -17,7 +17,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.sim.daemon import troubled_node
 from tests.support.sim.fast_cluster import FastCluster
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.ingest import publish, second_process
 from vizd.service import Vizd
@@ -40,7 +40,7 @@ class PublishingTests(TestCase):
         self.addCleanup(logging.getLogger("vizd.sim").removeHandler, handler)
 
     def start_daemon(self, thresholds: Thresholds) -> Vizd:
-        config = Config.read({"port": "0", "grpc-port": "0", "interface": "127.0.0.1"}, {})
+        config = read_config({"port": "0", "grpc-port": "0", "interface": "127.0.0.1"}, {})
         daemon = Vizd(replace(config, insight_config=thresholds), reactor)
         daemon.startService()
         self.addCleanup(daemon.stopService)

@@ -8,7 +8,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.folded_cluster import FoldedCluster, RuleTests
 from tests.support.search import examples, given
 from vizd.diagnosis.findings.rules import RULES
-from vizd.diagnosis.findings.thresholds import Thresholds, parse_thresholds
+from vizd.diagnosis.findings.thresholds import Thresholds
+from vizd.diagnosis.findings.thresholds_file import parse_thresholds
 
 NAMES = st.sampled_from(["node-silent", "after_s", "enabled", "swim-flapping", "times", "x\n"])
 JSON = st.recursive(
@@ -35,8 +36,8 @@ class ThresholdsTests(SynchronousTestCase):
             expected = {threshold.name: threshold.default for threshold in rule.thresholds}
             if rule.name == "swim-flapping":
                 expected["times"] = 7
-            self.assertEqual(thresholds.values_of(rule), expected)
-            self.assertTrue(thresholds.is_enabled(rule))
+            self.assertEqual(rule.values_in(thresholds), expected)
+            self.assertNotIn(rule.name, thresholds.disabled)
         self.assertEqual(parse_thresholds("{}"), Thresholds())
 
     def test_each_threshold_accepts_its_range_and_nothing_else(self) -> None:
@@ -45,7 +46,7 @@ class ThresholdsTests(SynchronousTestCase):
                 self.assertTrue(threshold.minimum <= threshold.default <= threshold.maximum)
                 for value in (threshold.minimum, threshold.maximum):
                     parsed = parse_thresholds(json.dumps({rule.name: {threshold.name: value}}))
-                    self.assertEqual(parsed.values_of(rule)[threshold.name], value)
+                    self.assertEqual(rule.values_in(parsed)[threshold.name], value)
                 for wrong in (threshold.minimum - 1, threshold.maximum + 1, 1.5, "5", None, True, [5]):
                     self.assertEqual(
                         self.error_text(json.dumps({rule.name: {threshold.name: wrong}})),

@@ -12,7 +12,7 @@ from tests.support.search import examples, given
 from tests.support.sim.incidents import run
 from vizd.diagnosis.findings.cases import Cases
 from vizd.diagnosis.findings.finding import FindingStore
-from vizd.diagnosis.findings.thresholds import parse_thresholds
+from vizd.diagnosis.findings.thresholds_file import parse_thresholds
 from vizd.diagnosis.incidents import condense, keyframe
 from vizd.diagnosis.incidents.history import versions
 from vizd.diagnosis.incidents.history.store import IncidentStore

@@ -5,7 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import window_event
 from tests.support.folds.folded_cluster import FoldedIncidents
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster, ScriptedTests
-from vizd.diagnosis.findings.thresholds import parse_thresholds
+from vizd.diagnosis.findings.thresholds_file import parse_thresholds
 from vizd.diagnosis.incidents.history import versions
 from vizd.diagnosis.incidents.text.summary import summarize_stored
 

@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.log_lines import logged
 from tests.support.notifications import ThreadsClock, expiry_in, without_new_threads
 from tests.support.web.webhook import SECRET, Webhook
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.diagnosis.notify.heartbeat import Heartbeat
 from vizd.diagnosis.notify.proxy_variables import proxy_for
 from vizd.service import Vizd
@@ -162,7 +162,7 @@ class DaemonProblemTests(SynchronousTestCase):
         if notify_file is not None:
             # Only a demo may notify with a log in memory. Its service is not started.
             options |= {"notify-file": str(notify_file), "demo": True}
-        daemon = Vizd(Config.read(options, {}), self.clock, monotonic=self.clock.seconds, wall_ms=self.wall_ms)
+        daemon = Vizd(read_config(options, {}), self.clock, monotonic=self.clock.seconds, wall_ms=self.wall_ms)
         for name in (*services, "heartbeat"):
             daemon.getServiceNamed(name).startService()
         return daemon

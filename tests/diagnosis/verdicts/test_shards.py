@@ -5,7 +5,8 @@ By default, a cluster has three nodes and 12 shards. Node 1 leads shard 0, node 
 
 from tests.support.folds.restored import Keyframes, fold
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
-from vizd.diagnosis.findings.thresholds import Thresholds, parse_thresholds
+from vizd.diagnosis.findings.thresholds import Thresholds
+from vizd.diagnosis.findings.thresholds_file import parse_thresholds
 from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
 
 

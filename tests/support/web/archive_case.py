@@ -12,7 +12,7 @@ from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.served_log import Served, serve_file, serve_log
-from vizd.config.options import Config
+from vizd.config.reading import read_config
 from vizd.daemon.archive import create_archive, create_opened_files
 from vizd.diagnosis.archive import disk
 from vizd.diagnosis.archive.service import Archive
@@ -57,7 +57,7 @@ class ArchiveCase(SynchronousTestCase):
         served = serve_log(self.cluster.log, self.cluster.folds)
         with_clock = replace(served.parts, wall_ms=lambda: self.cluster.now_ms + self.wall_offset_ms)
         self.archive = create_archive(
-            Config.read(options, {}),
+            read_config(options, {}),
             with_clock,
             self.cluster.folds,
             lambda: with_clock,

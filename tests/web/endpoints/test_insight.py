@@ -12,7 +12,7 @@ from tests.support.folds.folded_cluster import START_MS, FoldedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.parts import some_parts
-from vizd.diagnosis.findings.thresholds import parse_thresholds
+from vizd.diagnosis.findings.thresholds_file import parse_thresholds
 from vizd.stream.position import parse_position, position_to_text
 from vizd.web.admission import Admission
 from vizd.web.endpoints.incidents import InsightEndpoint

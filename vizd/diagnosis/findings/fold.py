@@ -40,7 +40,8 @@ class Insight:
     def __init__(self, cluster: Cluster, thresholds: Thresholds = _DEFAULTS) -> None:
         self.cluster = cluster
         self._finding_store = FindingStore()
-        self._rules = [rule(cluster, self._finding_store, thresholds) for rule in RULES if thresholds.is_enabled(rule)]
+        enabled = (rule for rule in RULES if rule.name not in thresholds.disabled)
+        self._rules = [rule(cluster, self._finding_store, thresholds) for rule in enabled]
         # There are many marks and statuses of shards, so they are passed only to the few rules that use them.
         self._mark_rules = self._rules_that_override(Rule.process_mark)
         self._shard_rules = self._rules_that_override(Rule.process_shard_status)

@@ -194,7 +194,7 @@ class Rule:
         """
         self.cluster = cluster
         self.findings = store
-        self.threshold_values = thresholds.values_of(type(self))
+        self.threshold_values = self.values_in(thresholds)
         self.configured_values = thresholds.values_by_rule.get(self.name, {})
         self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}
         recurrences = self.create_subjects("recurrences", tuple[str, Recurrence]) if self.adds_up else None
@@ -208,6 +208,12 @@ class Rule:
             recurrences=recurrences,
         )
         self.prepare_subjects()
+
+    @classmethod
+    def values_in(cls, thresholds: Thresholds) -> Mapping[str, int]:
+        """Return the configured or default value of each of its thresholds, by name."""
+        configured = thresholds.values_by_rule.get(cls.name, {})
+        return {threshold.name: configured.get(threshold.name, threshold.default) for threshold in cls.thresholds}
 
     @property
     def is_truncated(self) -> bool:

@@ -9,8 +9,8 @@ from typing import Any
 
 from vizd.eventlog.window import Position, count_by_type
 from vizd.events.facet import Facet
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import Frame
-from vizd.stream.interfaces import IEncoder
 
 __all__ = ["count_fitting", "make_live_batch", "make_state_batch"]
 

@@ -16,9 +16,10 @@ from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.budget.conflated_stream import ConflatedStream
 from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import Frame, make_position_message
 from vizd.stream.head_reader import POSITION_INTERVAL_MS
-from vizd.stream.interfaces import IEncoder, IReader
+from vizd.stream.interfaces import IReader
 
 __all__ = ["BudgetReader"]
 

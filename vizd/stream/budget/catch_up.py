@@ -9,11 +9,11 @@ from vizd.stream.budget.catch_up_reader import CatchUpReader
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
 from vizd.stream.gaps import Skip, SkipReason, skipped_gap
 from vizd.stream.history import PageRequest
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.page_reader import CATCH_UP_WINDOWS
 
 __all__ = ["CatchUp"]

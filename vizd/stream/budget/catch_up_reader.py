@@ -12,8 +12,8 @@ from vizd.events.catalogue import TYPES
 from vizd.stream.budget.batch_frames import make_live_batch
 from vizd.stream.budget.source import CatchUpStep
 from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import MAX_EVENTS, Frame, fits_in_batch, sum_counts
-from vizd.stream.interfaces import IEncoder
 
 __all__ = ["CatchUpReader"]
 

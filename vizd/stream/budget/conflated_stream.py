@@ -20,9 +20,9 @@ from vizd.stream.budget.byte_budget import ByteBudget
 from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.stream_budget import StreamBudget
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_EVENTS, fits_in_batch
-from vizd.stream.interfaces import IEncoder
 
 __all__ = ["CHECK_INTERVAL_MS", "ConflatedStream", "ConflatedStreams"]
 

@@ -30,11 +30,12 @@ from vizd.stream.budget.initial_state import InitialState
 from vizd.stream.budget.joined_stream import JoinedStream
 from vizd.stream.budget.remaining_state import RemainingState
 from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, make_gap_message
 from vizd.stream.gaps import SkipReason, restart_gap
 from vizd.stream.history import PageRequest
-from vizd.stream.interfaces import ICursor, IEncoder, StreamStart, TooFarBehind
+from vizd.stream.interfaces import ICursor, StreamStart, TooFarBehind
 from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import ScanStep, StateRequest
 

@@ -13,9 +13,9 @@ from vizd.state.newest.view import View
 from vizd.stream.budget.batch_frames import count_fitting, make_state_batch
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, make_position_message
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import BATCH_EVENTS, ScanStep
 from vizd.stream.state_scan import StateScan
 

@@ -19,9 +19,9 @@ from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.stream_budget import MAX_MEASURED_EVENTS
 from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, StateRequest
 from vizd.stream.state_scan import StateScan
 

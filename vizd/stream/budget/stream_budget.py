@@ -11,8 +11,8 @@ from vizd.stream.budget.batch_frames import make_live_batch
 from vizd.stream.budget.byte_budget import ByteBudget, max_credit_bytes
 from vizd.stream.budget.conflation import Conflation
 from vizd.stream.budget.window_digest import PlacedEvent
+from vizd.stream.encoding import IEncoder
 from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, FrameCache
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.position import UNSENT_CHARACTERS
 
 __all__ = ["MAX_MEASURED_EVENTS", "STATE_BUDGET_SHARE", "StreamBudget", "min_batch_bytes"]

@@ -11,9 +11,8 @@ from vizd.access.forwarded import Client
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, string_enum
 from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
-from vizd.stream.encoding import JSON, MESSAGEPACK
+from vizd.stream.encoding import JSON, MESSAGEPACK, IEncoder
 from vizd.stream.head_reader import MAX_INTERVAL_MS
-from vizd.stream.interfaces import IEncoder
 from vizd.stream.live import MAX_LAG_MS
 from vizd.stream.snapshot import StateRequest
 from vizd.web.admission import Refused

@@ -3,8 +3,9 @@
 from dataclasses import dataclass
 
 from vizd.stream.budget.cursor import BudgetCursor
+from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
-from vizd.stream.interfaces import ICursor, IEncoder
+from vizd.stream.interfaces import ICursor
 from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.snapshot import StateRequest
 from vizd.web.stream_parts import StreamParts
