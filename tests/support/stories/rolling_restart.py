@@ -85,6 +85,9 @@ class _RestartingPlayer(Player):
         super()._step()
         if not self._is_running or self._has_script_ended:
             return
+        if self._now_s > self._story.last_change_s:
+            # The simulator starts a move every 20 s, and each would delay the last answer. It skips these shards.
+            self._parts.shard_moves._moving.update(group.shard for group in self._parts.groups)
         self._questions.advance()
         if self._next_question_s is not None and self._now_s >= self._next_question_s:
             self._next_question_s = None
