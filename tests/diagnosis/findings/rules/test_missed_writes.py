@@ -5,8 +5,9 @@ from collections.abc import Mapping
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.notified_cluster import NotifiedCluster
+from tests.support.sim.recordings import played
 from vizd.diagnosis.findings.rules.missed_writes import short_replicas
-from vizd.eventlog.marks import SILENT
+from vizd.eventlog.marks import CLOSED, SILENT
 
 RATE = 50
 
@@ -15,8 +16,8 @@ class _Case(SynchronousTestCase):
     def setUp(self) -> None:
         self.begin(nodes=3)
 
-    def begin(self, nodes: int) -> None:
-        self.cluster = NotifiedCluster(nodes, shards=1, leaders=[1])
+    def begin(self, nodes: int, *, has_swim: bool = True) -> None:
+        self.cluster = NotifiedCluster(nodes, shards=1, leaders=[1], has_swim=has_swim)
         self.work(12, *self.cluster.nodes)
 
     def count(self, seconds: int, writes: Mapping[int, int]) -> None:
@@ -83,19 +84,11 @@ class LossTests(_Case):
     def test_one_write_decides_about_a_replica_of_an_idle_shard(self) -> None:
         self.miss_writes()
         self.restart(3)
-        self.cluster.wait(60)
+        self.cluster.wait(5)
         self.assertEqual((self.found(), self.short()), ([], {(3, 0)}))
         self.count(1, {3: 1, 1: 1, 2: 1})
         self.cluster.wait(10)
         self.assertEqual((self.found(), self.short()), ([3], set()))
-
-    def test_the_replica_is_short_until_the_finding_opens(self) -> None:
-        self.miss_writes()
-        self.restart(3)
-        seen = []
-        self.cluster.after_fold = lambda _: seen.append(len(self.short()) + len(self.found()))
-        self.assert_found_after_work(3)
-        self.assertEqual(set(seen), {1})
 
     def test_one_witness_is_enough_if_the_other_restarts(self) -> None:
         self.miss_writes()
@@ -111,17 +104,35 @@ class LossTests(_Case):
         self.work(25, 1, 3)
         self.assertEqual(self.found(), [3])
 
+    def test_neither_does_one_that_has_lost_its_path_to_the_daemon(self) -> None:
+        self.miss_writes()
+        self.cluster.close(2, end=SILENT)
+        self.restart(3)
+        self.assert_found_after_work(3)
+
+    def test_an_absence_that_has_begun_without_a_witness_gets_some(self) -> None:
+        self.cluster = NotifiedCluster(shards=1, leaders=[1])
+        self.work(1, 3)
+        self.cluster.wait(12)
+        self.cluster.kill(3)
+        self.work(45, 1, 2)
+        self.restart(3)
+        self.assert_found_after_work(3)
+
     def test_two_replicas_that_were_cut_off_together_do_not_hide_each_other(self) -> None:
         self.begin(nodes=5)
         self.work(30, 1, 2, 3)
         self.count(1, {4: 1_000, 5: 1_000})
         self.assert_found_after_work(4, 5)
 
-    def test_the_first_message_names_a_loss_that_shows_some_seconds_later(self) -> None:
+    def test_a_loss_stays_short_while_it_waits_for_another_so_that_one_message_names_both(self) -> None:
         self.begin(nodes=5)
         self.work(40, 1, 2, 3)
-        self.count(6, {1: RATE, 2: RATE, 3: RATE, 4: RATE})
+        self.work(6, 1, 2, 3, 4)
+        short_or_found = set()
+        self.cluster.after_fold = lambda _: short_or_found.add(len(self.short()) + len(self.found()))
         self.assert_found_after_work(4, 5)
+        self.assertEqual(short_or_found, {2})
         self.assertIn("Nodes 4 and 5 have missed writes", self.cluster.titles()[0])
 
     def test_the_counts_are_in_the_keyframes(self) -> None:
@@ -157,6 +168,31 @@ class NoLossTests(_Case):
             self.count(1, {1: 1, 2: 1})
             self.cluster.wait(14)
         self.assertEqual((self.found(), self.short()), ([], {(3, 0)}))
+
+    def test_the_end_of_an_old_write_is_no_new_one(self) -> None:
+        self.report(3, begun=1, ended=0)
+        self.work(30, 1, 2)
+        self.report(3, begun=0, ended=1)
+        self.count(1, {1: 1, 2: 1})
+        self.cluster.wait(30)
+        self.assertEqual(self.found(), [])
+
+    def test_a_burst_that_only_the_others_have_reported_so_far_is_no_loss(self) -> None:
+        self.cluster.close(3)
+        self.work(3, 1, 2)
+        self.cluster.revive(3)
+        for _ in range(4):
+            self.count(1, {3: 400})
+            self.cluster.wait(7)
+            self.count(2, {1: 200, 2: 200})
+        self.assertEqual(self.found(), [])
+
+    def test_a_node_that_is_killed_while_its_reports_are_late_may_have_got_all(self) -> None:
+        self.cluster.send(marks=[self.cluster.mark(3, is_waiting=True)])
+        self.work(30, 1, 2)
+        self.cluster.close(3)
+        self.restart(3)
+        self.assert_found_after_work()
 
     def test_a_backlog_that_does_not_shrink_is_no_loss(self) -> None:
         self.report(3, begun=1, ended=0)
@@ -208,9 +244,9 @@ class NoLossTests(_Case):
         self.assert_found_after_work()
 
     def test_a_node_that_has_worked_without_a_path_to_the_daemon_may_have_got_all(self) -> None:
-        for end in ("closed", SILENT):
+        for end, has_swim in ((CLOSED, True), (SILENT, False)):
             with self.subTest(end):
-                self.begin(nodes=3)
+                self.begin(nodes=3, has_swim=has_swim)
                 self.cluster.close(3, end=end)
                 self.work(40, 1, 2)
                 self.restart(3)
@@ -242,3 +278,10 @@ class NoLossTests(_Case):
         self.cluster.close(3)
         self.restart(3)
         self.assert_found_after_work()
+
+
+class RecordingTests(SynchronousTestCase):
+    def test_the_real_node_that_has_lost_keys_is_found_and_no_other(self) -> None:
+        findings = played("restarts/long-absence").insight.findings()
+        subjects = [each.subject for each in findings if each.rule == "writes-missed"]
+        self.assertEqual(sorted((each["name"], each["shard"]) for each in subjects), [("node0", 0), ("node0", 1)])

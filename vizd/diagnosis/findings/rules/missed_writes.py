@@ -135,6 +135,7 @@ class WritesMissed(Rule):
     )
     kinds = ("Lsm.Operations",)
     inputs = kinds
+    is_momentary = True
 
     def prepare_subjects(self) -> None:
         self._counters: Subjects[Replica, _Counter] = self.create_subjects("counters", tuple[Replica, _Counter])
@@ -243,12 +244,14 @@ class WritesMissed(Rule):
         has_moved = shard.move is not None and shard.move.step_ms >= absence.from_ms
         if has_moved or member.lost_ms > absence.from_ms or cluster.time.pause.ends_after(absence.from_ms):
             return False
+        # A process that is killed takes its late reports with it. So does one that works without a path to the daemon.
+        if _is_late(member) and not absence.is_back:
+            return False
         if cluster.members.is_talking(node):
             evidence = shard.group.replicas[node]
             return evidence.counts_writes or evidence.fsync_s < evidence.first_s + _UNCOUNTED_S
-        # A process that works without a path to the daemon takes its reports with it, if it is restarted.
         has_ended = member.stream == CLOSED and not member.is_still_reached
-        return (has_ended or bool(cluster.members.reports.about(node))) and not _is_late(member)
+        return has_ended or bool(cluster.members.reports.about(node))
 
     def _witnesses(self, replica: Replica, absence: _Absence) -> list[int]:
         """Return the witnesses of an absence that have not restarted, lost events or missed writes since."""
