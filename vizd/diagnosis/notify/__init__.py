@@ -1,5 +1,14 @@
 """Notifications about incidents, to chats, mail and pagers.
 
+A receiver can be down for hours, and the daemon can restart at any time. A queue of messages would then deliver old
+states, or repeat or lose some. So there is no queue. The daemon stores what each receiver has confirmed, compares that
+with the present incident, and sends the difference. A pager rings when all of these hold:
+
+- The incident has reached the pager's severity, and has news that the pager has not got; see ``Known``.
+- No silence covers that news.
+- The news no longer waits for further shards to fail, which takes at most 8 s; see ``schedule``.
+- The pager's quota has room; see ``pace``.
+
 These modules decide what is sent, and when. They have no clock and no I/O.
 
 - ``schedule`` follows the incidents. ``inputs`` defines what else it needs to know.

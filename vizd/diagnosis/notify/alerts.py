@@ -1,9 +1,11 @@
 """The alerts of one receiver: which key a message gets, and which alerts are to be closed.
 
-A pager is a receiver that keeps an alert open until a request with the same key closes it. It rings only for a new
-key, so each piece of bad news opens another alert. The end of the incident closes them, one request each.
-Only an alert about lost data is left to a person, because the end of its incident brings no data back. If the loss has
-grown since its alerts, the end opens one more: a pager may drop the text of a request for an alert that is open.
+A pager is a receiver that keeps an alert open until a request with the same key closes it. It rings only for a new key,
+so a second failure under the first key would wake nobody. Each piece of bad news therefore opens another alert, while a
+retry or a reminder keeps the key. The end of the incident closes the alerts, one request each.
+
+The end of an incident does not restore lost data, so an alert about a loss stays open for a person to resolve. A pager
+may drop the text of a request for an open alert. So if the loss has grown since its alerts, the end opens one more.
 """
 
 from collections.abc import Callable, Mapping
@@ -22,7 +24,7 @@ _MAX_ALERTS = 100
 
 
 class Alerts:
-    """Those of a receiver that closes none, such as a chat. It learns of an end from one more message.
+    """The alerts of a receiver that closes none, such as a chat. It learns of an end from one more message.
 
     Its messages still have a key, because a pager whose URL sets an ``action`` is such a receiver.
     """
@@ -111,7 +113,7 @@ class Alerts:
 
 
 class _PagerAlerts(Alerts):
-    """Those of a pager."""
+    """The alerts of a pager. They stay in the knowledge of their notice until the pager has confirmed their closing."""
 
     @property
     def _leaves_loss_open(self) -> bool:

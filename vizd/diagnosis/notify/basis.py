@@ -1,7 +1,10 @@
-"""On what an incident was judged. This tells an incident that other settings do not find from one that a log has lost.
+"""Records from which log, and by which rules, an incident was found.
 
-A restart judges the windows after the newest keyframe anew. With other thresholds, or in another version, it can find
-an incident of that time under another id, with a lower severity, or not at all.
+After a restart, an incident that has paged can be missing for two reasons. The log may have lost it: then nobody knows
+whether it is over, and its alerts must stay open. Or the restart has judged the windows after the newest keyframe with
+other thresholds or another version, and finds it under another id, with a lower severity, or not at all: then its
+alerts must move to that id, or close. So each notice stores its ``Basis``. The same log with other rules shows the
+second case.
 """
 
 import msgspec

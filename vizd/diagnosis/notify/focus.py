@@ -1,4 +1,8 @@
-"""Words a page so that it names each fault that its receiver does not know, and has advice for these."""
+"""Words a page so that it names each fault that its receiver does not know, and has advice for these.
+
+The title of an incident may describe its first failure. A page about a second one would then look like a repetition. So
+if the receiver knows the incident, the new fault becomes the title, and the incident's title moves into the body.
+"""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,8 @@
-"""An incident about one daemon. Only its notifications know it, and the log does not."""
+"""The base of the incidents about one daemon, such as a log that stores nothing.
+
+Such a problem needs pages, reminders and an end like any incident. But it concerns only one of the daemons that share a
+log, and the log may not work. So the daemon makes this incident in memory, and passes it only to its notifications.
+"""
 
 from abc import ABC, abstractmethod
 from dataclasses import replace

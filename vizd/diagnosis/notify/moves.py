@@ -1,4 +1,8 @@
-"""Moves what a receiver knows to the state of its new severity. So no message is repeated, and no alert stays open."""
+"""Moves what a receiver knows to another schedule when its severity changes.
+
+Each severity has its own schedule, and the new one has no record of this receiver. It would page again for each open
+incident, and never close the earlier alerts. So the receiver's knowledge, alerts and quotas move with it.
+"""
 
 from collections.abc import Mapping, Sequence
 from copy import deepcopy

@@ -1,6 +1,7 @@
 """The notifier's own copy of an incident: its sentences, its stake, and what each receiver knows of it.
 
-Such a ``Notice`` is stored, so it outlasts the incident in the log.
+A receiver may need the end of an incident when the log no longer has that incident, as after a long failure of the
+receiver, or after the loss of the log. So a ``Notice`` has all that a message needs, and is stored apart from the log.
 """
 
 import hashlib

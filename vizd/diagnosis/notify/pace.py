@@ -1,5 +1,10 @@
 """When a receiver may get its next message: the limit on their number, and the delay after a failure.
 
+A cluster that keeps failing could flood a receiver. But with a single limit, many warnings could delay the page about
+an outage. So each receiver has three token buckets: one for all messages, and two that are reserved for bad news about
+critical incidents and outages. After a failure, the delay doubles from 1 s to 50 s. A message with further bad news
+does not wait for that delay.
+
 A message that has to wait is not queued. The schedule asks again at each tick, with all that is due by then.
 """
 

@@ -1,7 +1,10 @@
 """The alerts that a pager would have open, kept for Prometheus to scrape.
 
-A schedule treats Prometheus as a pager. Each message that would ring becomes a ``Page``, and the request that would
-close its alert ends it. There is no clock and no I/O here. Times are milliseconds since the Unix epoch.
+An alerting rule on gauges can't tell a new fault from further evidence of a known one. So a schedule treats Prometheus
+as a pager. Each message that would ring becomes a ``Page``, which is one series, and the request that would close its
+alert ends it.
+
+There is no clock and no I/O here. Times are milliseconds since the Unix epoch.
 """
 
 from collections.abc import Collection

@@ -3,6 +3,10 @@
 A ``Notice`` has the stake of an incident: its severity, the shards without writes, and its reported faults. The
 ``Outbox`` of each receiver compares this with what the receiver has confirmed, and makes a message of the difference.
 
+The verdicts about the shards of a failed node arrive over some seconds. A page at the first one would be followed by
+another when their number doubles. So while enough further shards may fail to double it, the schedule holds the page
+back, for at most 8 s. A page about a loss does not wait for that.
+
 There is no clock and no I/O here. Times are seconds since the Unix epoch, of a clock that does not jump.
 """
 

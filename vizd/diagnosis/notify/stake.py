@@ -1,6 +1,9 @@
 """What a receiver has to know about an incident: its severity, its shards without writes, and its reported faults.
 
-A receiver needs a page if it lacks one of these reports. ``Known`` decides when a fault is reported.
+A receiver can miss any number of changes while it fails or waits, and should then get one message. So the notifier
+keeps one such value for the incident, and one that each receiver has confirmed, and compares the two. A higher
+severity, or a report that the receiver lacks, needs a page. Fewer shards need a ``BETTER``. ``Known`` decides when a
+fault is reported.
 """
 
 from typing import NamedTuple
@@ -28,7 +31,10 @@ def severity_of(level: int) -> str:
 
 
 class Report(NamedTuple):
-    """A fault that has been news.
+    """One occasion on which a fault was news.
+
+    A node that dies again after a long recovery has the same ``Fault`` as before, and must page again. So a receiver's
+    knowledge lists reports instead of faults.
 
     :ivar page: differs each time that the same fault is news.
     """

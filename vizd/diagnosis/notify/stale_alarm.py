@@ -1,6 +1,7 @@
-"""Describes a daemon whose log stores nothing as an incident, so that it is sent like any other.
+"""Pages when the log of this daemon stores nothing.
 
-The log can't have this incident. So only notifications know it, and the page and the API do not.
+Such a daemon sees no new faults, so the absence of pages would hide an outage. The log can't store an incident about
+that. So this module makes one in memory, which is sent like any other. The built-in page and the API do not list it.
 """
 
 from dataclasses import replace

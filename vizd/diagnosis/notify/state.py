@@ -1,4 +1,9 @@
-"""What the notifier stores in ``notifications.json`` or in Redis, so that a restart repeats and loses no message."""
+"""What the notifier stores in ``notifications.json`` or in Redis.
+
+The log has the incidents, but a daemon that starts also has to know what each receiver has got. Otherwise it would page
+again for each open incident, and leave the earlier alerts open. So it stores the notices with that knowledge, the keys
+of the alerts, and the quotas.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol

@@ -1,4 +1,8 @@
-"""Sends each message in a thread of its own, and counts and logs the results."""
+"""Sends each message in a thread of its own, and counts and logs the results.
+
+Apprise blocks while it sends, and a thread can't be stopped. So a delivery that takes too long counts as failed, and
+continues. If it succeeds after all, the retry of the same message sends no second copy.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

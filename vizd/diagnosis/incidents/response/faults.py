@@ -1,4 +1,8 @@
-"""The faults of an incident, as somebody on call counts them: by their kind and node, whichever rules find them.
+"""Reduces the problems of an incident to the faults that somebody on call would count.
+
+Several rules can find the same failure: one sees that a node sends no data, and a later one that it is dead. Each of
+them would page. So problems are compared as a ``Fault``, which has only a kind and a node. Two problems with the same
+fault page once. Another kind on that node, or the same kind on another node, is another fault.
 
 The kinds are stored.
 """
@@ -45,7 +49,10 @@ _LOSS = "loss"
 
 
 class Fault(NamedTuple):
-    """:ivar node: ``None`` if it is about shards, or about the whole cluster."""
+    """One thing that is wrong, such as ``Fault(FULL_DISK, 2)`` for the full disk of node 2.
+
+    :ivar node: ``None`` if it is about shards, or about the whole cluster.
+    """
 
     kind: str
     node: int | None = None

@@ -1,7 +1,22 @@
-"""What people know about an incident, as a set of faults and shards. Whatever else is wrong is news.
+"""Decides whether a change of an incident is news, and so whether a pager rings again.
 
-The notifier keeps a ``Known`` for its pages. The fold keeps one for the acknowledgement, because only one daemon
-notifies, and an acknowledgement has to end on all of them. Both follow it in the same way, by the time of the log.
+The evidence of one failure arrives over many seconds, and a fault can end and return. Neither should ring twice, but a
+second failure must ring. So ``Known`` keeps the faults and the shards that pages have covered, and compares the
+incident with them. These are news:
+
+- a higher severity
+- in a critical incident, a critical fault of a node that is not known, here or in another open incident
+- a possible loss that is not known, or a further one that ``known_losses`` selects
+- shards that stop, as ``known_outage`` describes
+
+A fault of a node stays known until it has been over for 1 minute, or its incident ends. In a restart loop that time is
+about 2 minutes, and for low space 10. So a node that dies again 20 s after its return does not ring, and one that dies
+again after 90 s does. A silenced fault is not news, but does not become known either. So it rings if it lasts longer
+than its silence.
+
+The notifier keeps a ``Known`` for its pages. The fold keeps another one for the acknowledgement, because only one
+daemon notifies, and an acknowledgement has to end on all of them. Both follow it in the same way, by the time of the
+log.
 """
 
 from collections.abc import Callable, Collection, Sequence
@@ -88,7 +103,10 @@ class Circumstances(NamedTuple):
 
 
 class Known(msgspec.Struct):
-    """The names of the fields are stored.
+    """What people have been told about one incident.
+
+    ``follow`` returns the news, and removes the faults that have been over for long enough. ``accept`` adds what a page
+    covers. The names of the fields are stored.
 
     :ivar severity: the highest so far; ``None`` before the first ``accept``.
     :ivar faults: those of nodes, and the losses.

@@ -1,7 +1,11 @@
-"""Which restart loops people know of. Times are those of the log.
+"""Pages for a node that stays down in a restart loop of which nobody has been told. Times are those of the log.
 
-The crashes of a loop are one fault, even if the node works for over a minute between them. But a loop is only a
-warning, so people may not know of it. They then take the node for repaired, and need a page if it stays down.
+``Known`` counts the crashes of a loop as one fault, even if the node works for over a minute between them. So only the
+first one pages. But a loop by itself is only a warning, which a pager does not get by default. The person on call then
+believes that the node is repaired, and would not learn that it is down again.
+
+So this module remembers which loops a page has named. In any other loop, a node pages again if it has worked for a
+minute, and then stays down for 15 s.
 """
 
 from collections.abc import Collection
@@ -17,7 +21,7 @@ _STAYS_DOWN_MS = 15_000
 
 
 class KnownLoops(msgspec.Struct):
-    """The names of the fields are stored.
+    """The restart loops of one incident. The names of the fields are stored.
 
     :ivar named: the nodes whose present loop a page has named.
     :ivar away_ms: since when each node is away whose absence only a loop without a page excuses.

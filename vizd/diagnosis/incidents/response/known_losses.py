@@ -1,7 +1,12 @@
-"""Whether the further lost writes of a node are news. Times are those of the log.
+"""Decides whether further lost writes of a node page again. Times are those of the log.
 
-A full disk loses the writes of one shard after the other, for minutes. That is one fault, and pages once. But a loss
-that begins after its page, on a node whose storage has not failed, is a new one.
+A full disk loses the writes of one shard after the other, for minutes, and a page for each shard would add nothing. But
+if a node loses further writes without such a cause, people need to know that the loss continues. So after the first
+page about a loss:
+
+- While the node's disk is full or hangs, or its engine stalls, further losses do not page.
+- Otherwise, the next loss that begins pages once more.
+- After that second page, a loss pages only if none has begun for 10 minutes.
 """
 
 from collections.abc import Collection, Mapping
@@ -43,7 +48,10 @@ class _KnownLoss(msgspec.Struct, frozen=True):
 
 
 class KnownLosses(msgspec.Struct):
-    """The names of the fields are stored, also those of ``_KnownLoss``."""
+    """The losses of one incident that have paged, each with the time up to which further ones need no page.
+
+    The names of the fields are stored, also those of ``_KnownLoss``.
+    """
 
     losses: tuple[_KnownLoss, ...] = ()
 

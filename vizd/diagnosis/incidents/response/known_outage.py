@@ -1,4 +1,17 @@
-"""The shards of an incident that people know to take no writes, or to be at risk. Times are those of the log."""
+"""Keeps the shards that people know to take no writes, or to be at risk. Times are those of the log.
+
+One failure stops many shards, and their verdicts arrive one by one. The elections after a repair stop shards too, for a
+moment. A page for each shard would ring all the time, but people must learn that an outage has spread. So ``Known``
+pages for the first shards, and then uses this module to page only in these cases:
+
+- Further shards have been stopped for 16 s. This pages once, until a node has a new fault or the outage pauses.
+- The number of affected shards has doubled.
+- Shards that a page has called at risk are known to stop, 20 s or more after that page.
+
+A shard that had already stopped at the last page usually counts as covered by it. A shard is forgotten when it has
+taken writes for 10 s, so its next stop is a further one. When the number of shards has halved for 10 to 45 s, the known
+size falls, and receivers get ``BETTER``.
+"""
 
 from collections.abc import Callable, Collection, Sequence
 
@@ -37,7 +50,7 @@ def outage_size(incident: Incident) -> int:
 
 
 class KnownOutage(msgspec.Struct):
-    """The names of the fields are stored.
+    """The outage of one incident, as its pages have described it. The names of the fields are stored.
 
     :ivar shards: each with the time since which it takes writes again; ``None`` while it does not.
     :ivar size: the number that people know. It follows the real one at a page, and when that has halved.

@@ -16,7 +16,9 @@ _MAX_ACTIONS = 50
 
 
 class Response(msgspec.Struct):
-    """Keyframes store the names of the fields.
+    """The acknowledgement of one open incident, what decides when it ends, and the actions of operators.
+
+    Keyframes store the names of the fields.
 
     :ivar known: what an operator would know who has followed the incident so far.
     :ivar is_alarming: a critical problem lasts.

@@ -1,6 +1,8 @@
 """Decides what the silences cover: single faults, and all messages about an incident.
 
-A silence for the cluster covers everything. One for nodes covers their faults, but no outage and no loss.
+An operator silences a node so that its restart does not page. But that restart can stop shards or lose writes, and
+another node can fail meanwhile. So a silence for nodes covers only the faults of these nodes. An outage, a loss, and
+the fault of another node still page. A silence for the cluster covers all faults.
 """
 
 from collections.abc import Collection, Iterable
@@ -38,10 +40,12 @@ class Silenced(NamedTuple):
 
 
 class PlannedWork(msgspec.Struct):
-    """Follows one incident. Only problems count that are severe enough for a message.
+    """Decides whether one incident is only about silenced nodes, so that its messages are held back.
 
-    An incident keeps the nodes of its past problems, and a rolling restart is one incident. So a node needs a silence
-    only while it has a problem, or if it has ever had one that no silence covered.
+    A rolling restart is one incident, and an incident keeps the nodes of its past problems. If all of its nodes needed
+    a silence, it would page when the silence of the first node ends, although that node works again. So a node needs a
+    silence only while it has a problem, or if it has ever had one that no silence covered. Only problems count that are
+    severe enough for a message.
 
     :ivar troubled_nodes: the nodes that have a problem now. ``None`` stands for a problem that is about no node.
     :ivar unplanned_nodes: those that have had one outside of a silence.

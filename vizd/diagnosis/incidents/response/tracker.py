@@ -1,4 +1,9 @@
-"""Applies the requests of operators to the open incidents, and adds the silences that touch these to their stories."""
+"""Applies the requests of operators to the open incidents, and lists the silences that concern them in their actions.
+
+An acknowledgement stops the reminders of an incident. If the incident then gets worse, the operator has not seen that,
+and the reminders must continue. So the tracker follows each incident with a ``Known``, as the notifier does, and ends
+the acknowledgement at the first news. Otherwise it expires at the time that the operator has chosen.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 
