@@ -89,3 +89,12 @@ class AskingTests(SynchronousTestCase):
         self.assertEqual((stopping.exit_code, opening.exit_code), (3, 1))
         for result in (stopping, opening):
             self.assertEndsWith(result.stderr, "vizctl: the answer is not complete after 0.5 s\n")
+
+    def test_an_answer_with_a_wrong_type_or_number_is_an_error_and_further_fields_pass(self) -> None:
+        stop = {"answer": "yes", "reason": "r", "shards": [], "advice": [], "can_become_yes": True, "at_ms": 1}
+        result = CliRunner().invoke(ok_to_stop, ["--url", self.serve(whole(stop | {"new": 1})), "--json"])
+        self.assertEqual((result.exit_code, json.loads(result.stdout)["new"]), (0, 1))
+        for wrong, place in (({"answer": None}, "$.answer"), ({"shards": [-1]}, "$.shards[0]")):
+            result = CliRunner().invoke(ok_to_stop, ["--url", self.serve(whole(stop | wrong))])
+            self.assertEqual(result.exit_code, 3)
+            self.assertIn(place, result.stderr)

@@ -16,8 +16,10 @@ from types import TracebackType
 from typing import Any, Self, cast
 from urllib.parse import quote
 
+import msgspec
+
 from vizd.client.address import Address, Token
-from vizd.client.errors import DaemonError
+from vizd.client.errors import VERSION_ADVICE, DaemonError
 from vizd.client.http_client import HttpClient, Parameters, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
@@ -82,6 +84,9 @@ class Api:
         """Close all connections."""
         await self._http.close()
 
+    async def _get_checked[T](self, declaration: type[T], path: str, parameters: Parameters) -> T:
+        return _checked(declaration, await self._http.get_map(path, parameters), self._http.url(path))
+
     async def stats(self) -> dict[str, Any]:
         """Return ``/api/stats``: the counters of the daemon itself, and those of each publisher."""
         return await self._http.get_map("/api/stats", {})
@@ -130,14 +135,14 @@ class Api:
         :param nodes: their numbers, names or labels; none: each member alone.
         """
         names = [nodes] if isinstance(nodes, str) else map(str, nodes)
-        return cast(OkToStop, await self._http.get_map("/api/ok-to-stop", {"nodes": ",".join(names) or None}))
+        return await self._get_checked(OkToStop, "/api/ok-to-stop", {"nodes": ",".join(names) or None})
 
     async def open_shards(self, node: int | str) -> OpenShards:
         """Return ``/api/open-shards``: the shards in use, and those that a node has open. This takes up to 8 s.
 
         :param node: its number, name or label.
         """
-        return cast(OpenShards, await self._http.get_map("/api/open-shards", {"node": str(node)}))
+        return await self._get_checked(OpenShards, "/api/open-shards", {"node": str(node)})
 
     async def insight(self) -> dict[str, Any]:
         """Return ``/api/insight``: the findings."""
@@ -162,7 +167,6 @@ class Api:
         if only_open:
             parameters["open"] = "true"
         answer = await self._http.get_map("/api/incidents", parameters)
-        # Here and below, answers are not validated, so that the additional fields of a newer daemon are kept.
         return cast(Incidents, answer)
 
     async def incident(self, incident_id: str) -> dict[str, Any]:
@@ -282,14 +286,27 @@ async def request_check(api: Api, parameters: Parameters) -> AsyncGenerator[RunR
     try:
         async with aclosing(api._http.get_items(path, parameters)) as items:
             async for item in items:
-                is_complete = not item["pending"]
-                yield cast(RunResult, item)
+                result = _checked(RunResult, item, api._http.url(path))
+                is_complete = not result["pending"]
+                yield result
     except DaemonError as error:
         if error.status != HTTPStatus.NOT_FOUND or f"there is no {path}" not in str(error):
             raise
         raise DaemonError(f"the daemon has no {path}: upgrade it, or export the run and use --file") from None
     if not is_complete:
         raise incomplete_error(api._http.url(path))
+
+
+def _checked[T](declaration: type[T], answer: dict[str, Any], url: str) -> T:
+    """Return an answer unchanged, and so with the further fields of a newer daemon.
+
+    :raises DaemonError: a declared field is missing, has another type, or is outside its range.
+    """
+    try:
+        msgspec.convert(answer, declaration)
+    except msgspec.ValidationError as error:
+        raise DaemonError(f"{url}: the answer is not understood ({error}); {VERSION_ADVICE}") from None
+    return cast(T, answer)
 
 
 def _incident_path(incident_id: str) -> str:

@@ -9,6 +9,8 @@ client does not check:
 - a tuple: the possible values
 - a type: the type that this daemon sends, if it is narrower. It has to be the first note
 - ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``.
+
+A client does check the range in a ``msgspec.Meta``.
 """
 
 from collections.abc import Callable, Mapping
@@ -23,6 +25,7 @@ import msgspec
 __all__ = [
     "IF_SET",
     "U32",
+    "CheckedU32",
     "FieldType",
     "Format",
     "Ms",
@@ -55,6 +58,7 @@ class Format(Enum):
 IF_SET = sentinel("IF_SET")
 """A note on a field that the daemon leaves out if it is empty, false or ``None``."""
 U32 = Annotated[int, Format.U32]
+CheckedU32 = Annotated[U32, msgspec.Meta(ge=0, lt=2**32)]
 Ms = Annotated[int, Format.MS]
 """Milliseconds since the Unix epoch."""
 PositionText = Annotated[str, Format.POSITION]
@@ -116,6 +120,8 @@ def _with_note(field: FieldType, note: Any) -> FieldType:
         return replace(field, format=note)
     if isinstance(note, tuple):
         return replace(field, choices=note)
+    if isinstance(note, msgspec.Meta):
+        return field
     # The daemon leaves the field out instead of sending ``null``.
     if note is IF_SET:
         return replace(field, is_optional=True, is_nullable=False)
