@@ -64,7 +64,8 @@ class StorageEngine:
     :ivar is_behind: whether its compactions are far behind its writes.
     :ivar is_open: whether it is running, provided that its node is up.
     :ivar max_writes: while it is stalled, the number of writes that it ends in a second; otherwise ``None``.
-    :ivar missed_writes: the number of writes of its shard that it has not got yet.
+    :ivar has_missed_writes: its shard has had writes while it was not in the majority, and it has not stored them yet.
+    :ivar owed_writes: the number of writes that another replica has begun, and this one has not.
     :ivar write_counter: counts its writes, if its node reports these.
     :cvar compactor_type: the class of its compactor. A subclass may name another one.
     :cvar pressure_type: the same for its write pressure.
@@ -85,7 +86,8 @@ class StorageEngine:
         self.is_behind = False
         self.is_open = True
         self.max_writes: int | None = None
-        self.missed_writes = 0
+        self.has_missed_writes = False
+        self.owed_writes = 0
         self.write_counter = WriteCounter()
         self._context = context
         self._disk = disk

@@ -55,13 +55,12 @@ def report_probes_and_counters(cluster: ScenarioCluster) -> None:
         for node in group.replicas:
             engine = cluster.engines[node, group.shard]
             is_in_majority = node in group.majority
-            if not is_in_majority:
-                engine.missed_writes += writes
-            elif engine.missed_writes:
+            if is_in_majority and engine.has_missed_writes:
                 # It catches up, even if the clients have stopped since.
                 cluster.context.report(node, VizEvent.FromString(engine.encode_fsync(_USUAL_MS)))
-                _report_applied(cluster, node, group.shard, engine.missed_writes)
-                engine.missed_writes = 0
+            engine.has_missed_writes = not is_in_majority and (engine.has_missed_writes or writes > 0)
+            if not is_in_majority:
+                engine.owed_writes += writes
             if node not in stopped_nodes:
                 _report_counters(cluster, group, engine, writes if is_in_majority else 0)
 
@@ -82,11 +81,18 @@ def _probe_result(cluster: ScenarioCluster, node: int) -> LsmEvt:
 def _report_counters(cluster: ScenarioCluster, group: RaftGroup, engine: StorageEngine, writes: int) -> None:
     """Report the counters of a replica that could get so many writes. The leader also serves reads."""
     node = engine.node
+    caught_up = 0
     if engine.max_writes is None and not cluster.takes_writes(group.shard):
         # It gets only what the stalled replicas let through.
         limits = (cluster.engines[other, group.shard].max_writes for other in group.replicas)
-        writes = min([writes, *(limit for limit in limits if limit is not None)])
+        let_through = min([writes, *(limit for limit in limits if limit is not None)])
+        engine.owed_writes += writes - let_through
+        writes = let_through
+    elif node in group.majority:
+        caught_up, engine.owed_writes = engine.owed_writes, 0
     begun, ended, overdue = engine.write_counter.count_second(writes, engine.max_writes)
+    begun += caught_up
+    ended += caught_up
     if begun or ended:
         reads = 3 * begun if node == group.leader else 0
         counts = LsmEvt.Operations(reads_begun=reads, reads_ended=reads, writes_begun=begun, writes_ended=ended)
