@@ -76,6 +76,13 @@ class GroupingTests(ScriptedTests):
         self.cluster.wait(6)
         self.assertEqual(self.titles, ["Node 5 sends no data.", "Nodes 1, 2, 3 and 4 send no data."])
 
+    def test_a_node_joins_an_incident_whose_last_node_has_disconnected_shortly_before(self) -> None:
+        cluster = ScriptedCluster(5, 0)
+        for node in (2, 3, 4):
+            cluster.close(node)
+            cluster.wait(20)
+        self.assertEqual(cluster.one().nodes, (2, 3, 4))
+
     def test_slow_fsyncs_on_all_nodes_are_one_incident(self) -> None:
         self.cluster.write(20, 1, 2, 3, 4, 5, ms=300)
         self.assertEqual(self.titles, ["fsync is slow on nodes 1, 2, 3, 4 and 5."])

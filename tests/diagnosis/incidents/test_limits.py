@@ -12,6 +12,7 @@ from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.diagnosis.incidents import condense
 from vizd.diagnosis.incidents.history.store import IncidentStore
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.tracking.related import IncidentIndex
 
 MAX_BYTES = 64 * 1024
 
@@ -52,6 +53,20 @@ class LimitTests(ScriptedTests):
             return max(counts)
 
         self.assertLess(most_calls(160), 4 * most_calls(40))
+
+    def test_the_index_for_a_new_problem_does_not_grow_with_the_number_of_absent_nodes(self) -> None:
+        def count_entries(absent_count: int) -> int:
+            cluster = ScriptedCluster(absent_count + 2, 0)
+            cluster.close(*range(3, absent_count + 3))
+            cluster.wait(6)
+            with cProfile.Profile() as profile:
+                cluster.close(2)
+                cluster.wait(6)
+            self.assertIn(2, cluster.one().nodes)
+            adding = (IncidentIndex.add_problem.__code__, IncidentIndex.add_absence.__code__)
+            return sum(entry.callcount for entry in profile.getstats() if entry.code in adding)
+
+        self.assertEqual(count_entries(40), count_entries(10))
 
     def test_more_shards_without_a_leader_than_there_can_be_findings(self) -> None:
         cluster = ScriptedCluster(shards=1_024)

@@ -7,7 +7,7 @@ For a new problem, ``suspects`` finds the nodes that can explain it, and ``relat
 The problem joins the oldest of these, and the others are merged into that one. If there is none, it opens an incident.
 """
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from functools import cache
 from typing import NamedTuple
 
@@ -20,7 +20,7 @@ from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.absences import Absences
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
-from vizd.diagnosis.incidents.tracking.related import TOGETHER_MS, IncidentIndex
+from vizd.diagnosis.incidents.tracking.related import TOGETHER_MS, IncidentIndex, nodes_to_find
 from vizd.diagnosis.incidents.tracking.restarts import restarts_before
 from vizd.diagnosis.incidents.tracking.suspects import Suspects
 from vizd.diagnosis.verdicts.cluster import Cluster
@@ -126,11 +126,16 @@ class Groups:
         :param are_left_over: they have outlasted their incident, whose id may be made from one of their findings. So
             a new incident needs another id.
         """
-        index = self._index(now_ms)
         suspects = Suspects(self._cluster, self._absences)
+        absences_by_problem: dict[Problem, list[Absence]] = {}
+        nodes: set[int] = set()
         for problem in problems:
             suspects.complete(problem)
-            absences = suspects.absences_of(problem)
+            absences = absences_by_problem[problem] = suspects.absences_of(problem)
+            nodes |= nodes_to_find(problem, absences)
+
+        index = self._index(now_ms, nodes)
+        for problem, absences in absences_by_problem.items():
             fitting = index.incidents_for(problem, absences)
             # A displaced node usually has an incident already: the warning about its two processes.
             if not fitting or problem.traits.is_displacement:
@@ -146,7 +151,7 @@ class Groups:
 
             # The old index still has the incidents that were merged.
             if len(fitting) > 1:
-                index = self._index(now_ms)
+                index = self._index(now_ms, nodes)
             index.add_problem(record, problem)
             for absence in absences:
                 if absence.incident is None:
@@ -211,22 +216,24 @@ class Groups:
 
     def is_over(self, record: Record, now_ms: int) -> bool:
         """Return whether an incident has been quiet for long enough to end."""
-        if record.quiet_ms is None or self._cluster.has_just_resumed or self._unproven_returns(record):
+        if record.quiet_ms is None or self._cluster.has_just_resumed or self._unproven_returns(record.absences):
             return False
         # A stop of the daemon ends problems for lack of evidence. They need the usual time to show again.
         quiet_ms = self._cluster.time.pause.may_have_lasted_ms(record.quiet_ms)
         return now_ms - quiet_ms >= self._closes_after_ms
 
-    def _unproven_returns(self, record: Record) -> list[Absence]:
-        """Return the absences that have ended with a start which may still turn out to fail or hang."""
+    def _unproven_returns(self, absences: Iterable[Absence]) -> list[Absence]:
+        """Return those absences that have ended with a start which may still turn out to fail or hang."""
         members = self._cluster.members
-        held_dead = (absence for absence in record.absences if members.deaths.is_held_dead(absence.node))
+        held_dead = (absence for absence in absences if members.deaths.is_held_dead(absence.node))
         return [absence for absence in held_dead if members[absence.node].may_be_starting(self._cluster.time.now_ms)]
 
-    def _index(self, now_ms: int) -> IncidentIndex:
-        index = IncidentIndex(self.records.values(), recent_ms=now_ms - self._closes_after_ms)
+    def _index(self, now_ms: int, nodes: Set[int]) -> IncidentIndex:
+        index = IncidentIndex(self.records.values(), recent_ms=now_ms - self._closes_after_ms, nodes=nodes)
         for record in self.records.values():
-            for absence in self._unproven_returns(record):
+            # The index has taken what it needs of those that last.
+            ended = [absence for absence in record.absences if absence.end]
+            for absence in self._unproven_returns(ended):
                 index.add_absence(record, absence)
         return index
 
@@ -289,6 +296,9 @@ class Groups:
         # The search visits all problems, so it must not be repeated for each node.
         failed_storage = cache(self._failed_storage)
         for absence in self._absences.newest.values():
+            # It has no peers, so the searches below would find nothing.
+            if not self._cluster.shards.has_replicas(absence.node):
+                continue
             own = self.records.get(absence.incident or "")
             if absence.end is not None or (own is not None and own.severity == CRITICAL):
                 continue

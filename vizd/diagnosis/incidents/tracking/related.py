@@ -7,7 +7,9 @@ left out that must not absorb it, such as an old warning in which a new outage w
 ``docs/reference/incidents.md``, "Which findings belong together", lists the rules.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence, Set
+from operator import attrgetter
 from typing import Literal, NamedTuple
 
 from vizd.diagnosis.incidents.tracking.absence import REMOVED, Absence
@@ -16,7 +18,7 @@ from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.event import NEVER_MS
 from vizd.diagnosis.verdicts.status import PARTITIONED, UNREACHABLE
 
-__all__ = ["NOTICED_LATE_MS", "TOGETHER_MS", "IncidentIndex"]
+__all__ = ["NOTICED_LATE_MS", "TOGETHER_MS", "IncidentIndex", "nodes_to_find"]
 
 TOGETHER_MS = 30_000
 """Problems of one kind that start within this time are one incident."""
@@ -36,6 +38,8 @@ _Key = tuple[Literal["kind", "node", "shard", "explains", "suspect"], int | str]
 _ABSENCE: _Key = ("kind", "absence")
 _PARTITION: _Key = ("kind", "partition")
 _OUTAGE: _Key = ("kind", "outage")
+_PARTITION_KINDS = frozenset((PARTITIONED, UNREACHABLE))
+"""An absence that has had one of these kinds has the key ``_PARTITION``."""
 
 
 class _Query(NamedTuple):
@@ -49,19 +53,21 @@ class _Query(NamedTuple):
 class IncidentIndex:
     """The open incidents by what they are about."""
 
-    def __init__(self, records: Iterable[Record], recent_ms: int) -> None:
+    def __init__(self, records: Iterable[Record], recent_ms: int, nodes: Set[int]) -> None:
         """
         :param recent_ms: problems and absences that have ended before this time are left out.
+        :param nodes: the ``nodes_to_find`` of all problems for which ``incidents_for`` will be called. An incident can
+            have thousands of other nodes, and the index is made for each window with a new problem.
         """
         self._spans: dict[_Key, dict[Record, tuple[int, int]]] = {}
         """For each key and incident, the first and the last time at which something with this key started."""
         for record in records:
-            for problem in record.problems:
-                if problem.to_ms is None or problem.to_ms >= recent_ms:
-                    self.add_problem(record, problem)
-            for absence in record.absences:
-                if absence.end is None or absence.end.at_ms >= recent_ms:
-                    self.add_absence(record, absence)
+            problems = [each for each in record.problems if each.to_ms is None or each.to_ms >= recent_ms]
+            for problem in _findable_problems(problems, nodes):
+                self.add_problem(record, problem)
+            absences = [each for each in record.absences if each.end is None or each.end.at_ms >= recent_ms]
+            for absence in _findable_absences(absences, nodes):
+                self.add_absence(record, absence)
 
     def incidents_for(self, problem: Problem, absences: Sequence[Absence]) -> list[Record]:
         """Return the incidents that a new problem with these absences belongs to, the oldest first."""
@@ -86,7 +92,7 @@ class IncidentIndex:
         # The next node of a rolling restart waits for this one, so it goes away soon after the end.
         if absence.end and absence.is_restart:
             self._add(record, [_ABSENCE], absence.end.at_ms)
-        if absence.has_been(PARTITIONED) or absence.has_been(UNREACHABLE):
+        if not _PARTITION_KINDS.isdisjoint(absence.milestone_by_kind):
             self._add(record, [_PARTITION], absence.since_ms)
 
     def _add(self, record: Record, keys: Iterable[_Key], at_ms: int) -> None:
@@ -103,6 +109,36 @@ class IncidentIndex:
                 if last_ms >= from_ms and first_ms <= to_ms:
                     found.add(record)
         return sorted(found, key=lambda record: (record.from_ms, record.id))
+
+
+def nodes_to_find(problem: Problem, absences: Iterable[Absence]) -> set[int]:
+    """Return the nodes by which a new problem with these absences can be related to an incident."""
+    return {*nodes_of([problem]), *problem.suspects, *(absence.node for absence in absences)}
+
+
+def _findable_problems(problems: Iterable[Problem], nodes: Set[int]) -> list[Problem]:
+    """Return those problems of an incident that decide whether a query about these nodes finds it."""
+    findable = []
+    of_other_nodes: dict[str, list[Problem]] = defaultdict(list)
+    for problem in problems:
+        if problem.node is None or problem.node in nodes or problem.suspects:
+            findable.append(problem)
+        else:
+            of_other_nodes[problem.rule].append(problem)
+    # These are found only by their kind, of which the index keeps the first and the last start.
+    for alike in of_other_nodes.values():
+        alike.sort(key=attrgetter("from_ms"))
+        findable += (alike[0], alike[-1])
+    return findable
+
+
+def _findable_absences(absences: Iterable[Absence], nodes: Set[int]) -> list[Absence]:
+    """Leave out the absences of other nodes that last and show no partition. Only their node could find them."""
+    return [
+        absence
+        for absence in absences
+        if absence.node in nodes or absence.end or not _PARTITION_KINDS.isdisjoint(absence.milestone_by_kind)
+    ]
 
 
 def _kind_key(problem: Problem) -> _Key:

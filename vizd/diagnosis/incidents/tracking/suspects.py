@@ -6,6 +6,7 @@ incident about its cause.
 """
 
 from collections.abc import Sequence
+from functools import cached_property
 
 from vizd.diagnosis.incidents.tracking.absence import Absence
 from vizd.diagnosis.incidents.tracking.absences import Absences
@@ -29,8 +30,15 @@ class Suspects:
     def __init__(self, cluster: Cluster, absences: Absences) -> None:
         self._cluster = cluster
         self._absences = absences
-        self._missed = [absence for absence in absences.newest.values() if self._is_missed(absence)]
-        self._away_nodes = sorted(absence.node for absence in self._missed)[:_MAX_SUSPECTS]
+
+    @cached_property
+    def _missed(self) -> list[Absence]:
+        """The absences that can explain a problem. The search visits all absences, and few problems need it."""
+        return [absence for absence in self._absences.newest.values() if self._is_missed(absence)]
+
+    @cached_property
+    def _away_nodes(self) -> list[int]:
+        return sorted(absence.node for absence in self._missed)[:_MAX_SUSPECTS]
 
     def _is_missed(self, absence: Absence) -> bool:
         """Return whether a node is away, and has not left some time ago without being needed."""
