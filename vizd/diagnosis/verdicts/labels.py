@@ -8,6 +8,7 @@ import re
 import unicodedata
 from collections import Counter
 from collections.abc import Collection, Mapping
+from functools import lru_cache
 
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED, inflected, joined
 from vizd.util.name_order import name_order
@@ -35,6 +36,9 @@ _ISOLATE = "\u2068"
 _END_ISOLATE = "\u2069"
 _LOWER_CASE = ("fsync ",)
 """Technical names that keep their small letter at the start of a sentence."""
+
+_cached_name_order = lru_cache(maxsize=10_000)(name_order)
+"""Each description of an incident sorts its nodes several times. A cluster has at most this many members."""
 
 
 def short_name(number: int, name: str | None, limit: int = MAX_NAME) -> str:
@@ -188,7 +192,7 @@ class Labels:
 
     def in_order(self, nodes: Collection[int]) -> list[str]:
         """Return the labels of nodes, sorted so that ``db-9`` comes before ``db-10``."""
-        ordered = sorted(nodes, key=lambda node: name_order(self[node], self._names.get(node)))
+        ordered = sorted(nodes, key=lambda node: _cached_name_order(self[node], self._names.get(node)))
         return [self[node] for node in ordered]
 
     def text(self, nodes: Collection[int]) -> str:

@@ -10,7 +10,7 @@ the node are at risk.
 
 from collections.abc import Mapping
 
-from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.event import NEVER_MS, LogTime
 from vizd.diagnosis.verdicts.nodes.node_evidence import Member
 from vizd.diagnosis.verdicts.nodes.reports import Reports
 from vizd.diagnosis.verdicts.status import SUSPECT, TALKING, UP, Statuses
@@ -49,7 +49,7 @@ class AbsentNodes:
         self._classify()
         changed = down_before ^ self.probably_down
         for node, member in self._members.items():
-            is_still_reached = self._is_still_reached(node)
+            is_still_reached = self._is_still_reached(node, member)
             if is_still_reached != member.is_still_reached:
                 member.is_still_reached = is_still_reached
                 changed.add(node)
@@ -57,7 +57,8 @@ class AbsentNodes:
 
     def is_outdated(self, node: int) -> bool:
         """Return whether ``judge`` would change ``is_still_reached`` of a member. Time alone can cause that."""
-        return self._members[node].is_still_reached != self._is_still_reached(node)
+        member = self._members[node]
+        return member.is_still_reached != self._is_still_reached(node, member)
 
     def is_probed_without_report(self, node: int) -> bool:
         """Return whether Swim would notice the failure of an absent node, and has reported none so far."""
@@ -116,14 +117,12 @@ class AbsentNodes:
             return False
         return (member.vouched_ms or 0) >= voucher.process_ms
 
-    def _is_still_reached(self, node: int) -> bool:
+    def _is_still_reached(self, node: int, member: Member) -> bool:
         """Return whether nothing speaks against an absent node, and it is followed or Swim would have missed it."""
-        member = self._members[node]
-        if member.is_deposed:
-            return False
-        if member.followed_ms:
-            return not self._reports.about(node)
-        if not self.is_probed_without_report(node):
-            return False
-        observed_ms = self._time.now_ms - self._time.pause.observed_from_ms(self._probed_since_ms[node])
-        return observed_ms >= MAX_SUSPECTING_MS
+        if not member.followed_ms:
+            probed_since_ms = self._probed_since_ms.get(node, NEVER_MS)
+            wait_began_ms = self._time.now_ms - MAX_SUSPECTING_MS
+            # The node must have been probed, and the daemon must have run, for all the time that Swim needs.
+            if probed_since_ms > wait_began_ms or self._time.pause.ends_after(wait_began_ms):
+                return False
+        return not (member.is_deposed or self._reports.about(node))

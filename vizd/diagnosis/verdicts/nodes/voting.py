@@ -28,6 +28,8 @@ class Voting(NamedTuple):
         stated = max((member.voters for member in members), default=0)
         # A member without an address is only in the lists of Swim, or another node has replaced it at its address.
         watched = sum(member.address is not None for member in members)
+        if not watched:
+            return cls(stated)
         # The engines that publish beside watched nodes belong to the same cluster.
         publishing = sum(member.address is None and member.reports_engines for member in members)
-        return cls(stated, watched + publishing if watched else 0)
+        return cls(stated, watched + publishing)
