@@ -11,8 +11,8 @@ from vizd.diagnosis.findings.rules.disk import NEEDS_PROBE
 from vizd.diagnosis.incidents.tracking.problem import CAUSES
 from vizd.events.catalogue import TYPES, Field, Kind
 from vizd.messages import incidents, stops
+from vizd.messages.daemon import Stats, StatsClient, StatsPublisher
 from vizd.monitoring.metric_definitions import METRICS
-from vizd.schema import daemon_stats
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import Schema
 from vizd.schema.shared import ALL_FORMATS
@@ -140,11 +140,10 @@ def _fields(properties: Mapping[str, Schema]) -> Rows:
 
 
 def _stats() -> Rows:
-    items = {
-        "clients": daemon_stats.CLIENT_SCHEMA,
-        "publishers": daemon_stats.fields_schema(daemon_stats.PUBLISHER_FIELDS),
-    }
-    properties = daemon_stats.fields_schema(daemon_stats.STATS)["properties"]
+    items = {"clients": schema_of(StatsClient), "publishers": schema_of(StatsPublisher)}
+    properties = schema_of(Stats)["properties"]
+    # The section about opened files describes it.
+    del properties["file"]
     return _fields(properties | {name: properties[name] | {"items": each} for name, each in items.items()})
 
 

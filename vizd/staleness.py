@@ -18,7 +18,8 @@ from twisted.logger import Logger
 
 from vizd.coalescer import Coalescer
 from vizd.eventlog.interfaces import ILog, as_stalling
-from vizd.messages.incidents import RECORDING_ENDED, Stale
+from vizd.messages.incidents import RECORDING_ENDED
+from vizd.messages.limits import Stale
 from vizd.util.hang_detector import CHECK_INTERVAL_S, HangDetector
 from vizd.util.time_units import duration_text
 

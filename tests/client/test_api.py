@@ -198,7 +198,8 @@ class ApiTests(TestCase):
         return serve_once(self, b"HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n%s" % (status, length, body))
 
     def test_an_answer_that_ends_early_may_be_requested_again(self) -> None:
-        for body in (b'{"events":[]}\n', b'{"events":[]}\n{"total_ev'):
+        batch = b'{"window_start":0,"window_end":50,"events":[],"summary":{}}\n'
+        for body in (batch, batch + b'{"total_ev'):
             error = self.error_of(self.serve_body(body), lambda api: self.all(api.history()))
             self.assertEqual((str(error).rpartition(": ")[2], error.retryable), ("the answer is incomplete", True))
         cut = self.error_of(self.serve_body(b"x", missing_bytes=1), lambda api: self.all(api.incident_file("a")))

@@ -1,23 +1,23 @@
 """The sentences about silences and acknowledgements."""
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from vizd.cli.times import TIME_OF_DAY
 from vizd.client.incidents import Acknowledgement, Incident
 from vizd.client.timestamps import time_text
+from vizd.messages.incidents import Silence
 from vizd.util.time_units import duration_text
 
 __all__ = ["acknowledgement_text", "acknowledgement_texts", "ended_silence_text", "listed_silence_text", "silence_text"]
 
 
-def silence_text(silence: Mapping[str, Any], now_ms: int | None = None) -> str:
-    """Return a sentence about a silence, from the fields of ``vizd.client.incidents.Silence``.
+def silence_text(silence: Silence, now_ms: int | None = None) -> str:
+    """Return a sentence about a silence.
 
     :param now_ms: the daemon's time; ``None``: the silence is active.
     """
     subject = f"Notifications about {silence['about']}" if silence["about"] else "All notifications"
-    owner = f" by {silence['by']}" if silence.get("by") else ""
+    owner = f" by {silence['by']}" if silence["by"] else ""
     end = f"until {_second_text(silence['until_ms'])}{_in_brackets(silence['reason'])}"
     if now_ms is None or silence["from_ms"] <= now_ms:
         return f"{subject} are silenced{owner} {end}."
@@ -26,12 +26,12 @@ def silence_text(silence: Mapping[str, Any], now_ms: int | None = None) -> str:
     return f"{subject} will be silenced{owner} from {start} {end}."
 
 
-def listed_silence_text(silence: Mapping[str, Any], now_ms: int) -> str:
+def listed_silence_text(silence: Silence, now_ms: int) -> str:
     """Return ``silence_text``, and the id that ``vizctl silence off`` takes."""
     return f"{silence_text(silence, now_ms)} [{silence['id']}]"
 
 
-def ended_silence_text(silence: Mapping[str, Any]) -> str:
+def ended_silence_text(silence: Silence) -> str:
     """Return what a silence was about, without the times that no longer hold."""
     owner = f" by {silence['by']}" if silence["by"] else ""
     subject = silence["about"] or "the whole cluster"

@@ -41,7 +41,8 @@ async def select_files(api: Api, incident_id: str, wanted_part: str | None, *, i
         # The first incident of a log can be backdated to before its start. Then the archive has no more than the log.
         if totals["log_from_ms"] <= max(incident["from_ms"], parts[0]["from_ms"]):
             return IncidentFiles(None, [])
-    is_end_saved = incident["archived"] or (not incident["open"] and parts[-1]["to_ms"] >= incident["to_ms"])
+    end_ms = incident["to_ms"]
+    is_end_saved = incident["archived"] or (end_ms is not None and parts[-1]["to_ms"] >= end_ms)
     if is_end_saved and len(parts) == 1:
         return IncidentFiles(names[0], [])
     if is_stream:

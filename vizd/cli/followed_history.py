@@ -97,6 +97,6 @@ async def _request_position(api: Api, from_ms: int) -> str:
         present = await read_state_without_events(api)
         stats = await api.stats()
         if stats["oldest_event_ms"] is None:
-            return str(present["position"])
+            return present["position"]
     state = await read_state_without_events(api, max(from_ms, stats["oldest_event_ms"]))
-    return str(state["position"])
+    return state["position"]

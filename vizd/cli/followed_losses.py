@@ -1,14 +1,16 @@
 """Warns in ``tail`` and ``history --follow`` when a node loses events. The live stream has no message for that."""
 
 import asyncio
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any, NoReturn
+from collections.abc import Callable, Iterator
+from typing import NoReturn
 
 from vizd.cli.followed_names import FollowedNames
 from vizd.cli.output import Output
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.events.selection import IdSelection
+from vizd.messages.timeline import Coverage
+from vizd.messages.websocket import Loss
 
 __all__ = ["warn_about_losses"]
 
@@ -50,10 +52,10 @@ async def warn_about_losses(
             from_ms = to_ms
 
 
-def _losses(coverage: Mapping[str, Any], nodes: IdSelection) -> Iterator[dict[str, int]]:
+def _losses(coverage: Coverage, nodes: IdSelection) -> Iterator[Loss]:
     """Yield the items that a history would have in ``lost``. A loss of unknown size is a gap of the stream."""
     for node in coverage["nodes"]:
         spans = [span for span in node["lost"] if span["events"]]
         if spans and nodes.passes([node["node"]]):
-            events = sum(span["events"] for span in spans)
+            events = sum(span["events"] or 0 for span in spans)
             yield {"node": node["node"], "events": events, "from_ms": spans[0]["from_ms"], "to_ms": spans[-1]["to_ms"]}

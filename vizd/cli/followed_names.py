@@ -98,4 +98,4 @@ class FollowedNames:
             types=self.subscription.types,
             shards=self.subscription.shards,
         )
-        return [event async for item in history for event in item.get("events", ())]
+        return [event async for item in history if "events" in item for event in item["events"]]

@@ -9,17 +9,18 @@ problem if they have the same id, and the later one starts no later than the ear
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from vizd.cli.output import Output
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected, Disconnected
+from vizd.messages.limits import MayBeUnrecorded
 
 __all__ = ["FollowedProblems", "Problem"]
 
 
-class Problem(NamedTuple):
+class Problem[Fields: Mapping[str, object]](NamedTuple):
     """A version of an incident or a finding.
 
     :ivar id: the id that it has or had in its log.
@@ -30,26 +31,26 @@ class Problem(NamedTuple):
     id: str
     from_ms: int
     to_ms: int | None
-    fields: Mapping[str, Any]
+    fields: Fields
 
     @property
     def is_archived(self) -> bool:
         return bool(self.fields.get("archived"))
 
 
-class _Open(NamedTuple):
+class _Open[Fields: Mapping[str, object]](NamedTuple):
     """The last version of an open problem, and the daemon's time when its first version arrived."""
 
-    problem: Problem
+    problem: Problem[Fields]
     seen_ms: int
 
-    def is_same(self, other: Problem) -> bool:
+    def is_same(self, other: Problem[Fields]) -> bool:
         is_of_earlier_log = other.is_archived and (other.to_ms or 0) < self.problem.from_ms
         is_of_later_log = other.from_ms > self.seen_ms
         return other.id == self.problem.id and not (is_of_earlier_log or is_of_later_log)
 
 
-class FollowedProblems(ABC):
+class FollowedProblems[Fields: Mapping[str, object]](ABC):
     """Gives each problem a last line, and prints none that had ended before the command began to follow.
 
     :cvar NOUN: what a warning calls the problems.
@@ -67,27 +68,29 @@ class FollowedProblems(ABC):
         """Problems that have ended earlier are not news; ``None`` before the first connection."""
         self._lost_ms: int | None = None
         """Since when problems may have been missed; ``None`` if none are."""
-        self._open: dict[str, _Open] = {}
+        self._open: dict[str, _Open[Fields]] = {}
         self._printed_ends_ms: dict[str, int] = {}
         self._final_ids: set[str] = set()
         """What the log had as ended after this connection began. The stream can still bring older versions of it."""
 
     @abstractmethod
-    def print_version(self, problem: Problem, previous: Problem | None) -> None:
+    def print_version(self, problem: Problem[Fields], previous: Problem[Fields] | None) -> None:
         """Print what is new in a version. ``previous`` is the one before it, if that was printed."""
 
     @abstractmethod
-    def print_unknown_end(self, problem: Problem, seen_ms: int) -> None:
+    def print_unknown_end(self, problem: Problem[Fields], seen_ms: int) -> None:
         """Print that the daemon no longer has a problem, which was still open at ``seen_ms``."""
 
     @abstractmethod
-    async def request_problems(self, from_ms: int, open_ids: Iterable[str]) -> tuple[list[Problem], Mapping[str, Any]]:
+    async def request_problems(
+        self, from_ms: int, open_ids: Iterable[str]
+    ) -> tuple[list[Problem[Fields]], MayBeUnrecorded]:
         """Return the problems since a time and those with these ids, and an answer with the field ``unrecorded``.
 
         :raises DaemonError: a request has failed.
         """
 
-    def receive(self, problem: Problem) -> None:
+    def receive(self, problem: Problem[Fields]) -> None:
         """Print a version from the stream."""
         if problem.id in self._final_ids:
             return
@@ -126,7 +129,7 @@ class FollowedProblems(ABC):
         self._output.warn_if_unrecorded({"unrecorded": missed_periods})
         self._lost_ms = None
 
-    def _print_missed(self, problems: list[Problem], since_ms: int) -> None:
+    def _print_missed(self, problems: list[Problem[Fields]], since_ms: int) -> None:
         remaining_ids = {problem.id for problem in problems if self._is_open(problem)}
         for known in list(self._open.values()):
             if known.problem.id not in remaining_ids:
@@ -140,16 +143,16 @@ class FollowedProblems(ABC):
                 if not problem.is_archived:
                     self._final_ids.add(problem.id)
 
-    def _is_open(self, problem: Problem) -> bool:
+    def _is_open(self, problem: Problem[Fields]) -> bool:
         """Return whether the last printed version of this problem was open."""
         known = self._open.get(problem.id)
         return known is not None and known.is_same(problem)
 
-    def _give_up(self, known: _Open) -> None:
+    def _give_up(self, known: _Open[Fields]) -> None:
         del self._open[known.problem.id]
         self.print_unknown_end(known.problem, max(known.seen_ms, self._lost_ms or 0))
 
-    def _print(self, problem: Problem) -> None:
+    def _print(self, problem: Problem[Fields]) -> None:
         known = self._open.pop(problem.id) if self._is_open(problem) else None
         if problem.to_ms is None:
             seen_ms = known.seen_ms if known else max(problem.from_ms, self._output.clock.now_ms())

@@ -3,21 +3,19 @@
 from collections import deque
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
-from typing import Any
+from typing import Any, cast
 
 import click
 
 from vizd.cli.output import Output
 from vizd.client.api import Api
 from vizd.client.messages import Batch, Event
+from vizd.messages.history import HistoryItem, Totals
 
-__all__ = ["LAST_TYPE", "HistoryItem", "LastEvents", "newest_items"]
+__all__ = ["LAST_TYPE", "LastEvents", "newest_items"]
 
 MAX_LAST = 100_000
 """The highest value of ``--last``. Its events are kept in memory, and this many take about 100 MB."""
-
-HistoryItem = dict[str, Any]
-"""An item of ``Api.history``: a batch, a gap, or the totals at the end."""
 
 
 class _EventCountType(click.IntRange):
@@ -50,12 +48,12 @@ async def newest_items(items: AsyncGenerator[HistoryItem], count: int) -> AsyncG
             # The oldest item is needed only while the others have too few events.
             while kept_events - _event_count(kept[0]) >= count:
                 kept_events -= _event_count(kept.popleft())
-    totals = kept[-1]
+    totals = cast(Totals, kept[-1])
     totals["total_events"] = min(kept_events, count)
     excess = kept_events - count
-    if excess > 0:
-        oldest_batch = kept[0]
-        del oldest_batch["events"][:excess]
+    oldest = kept[0]
+    if excess > 0 and "events" in oldest:
+        del oldest["events"][:excess]
     # A request with this time would skip the events that are cut off here.
     totals.pop("next_to", None)
     for item in kept:
@@ -63,7 +61,7 @@ async def newest_items(items: AsyncGenerator[HistoryItem], count: int) -> AsyncG
 
 
 def _event_count(item: HistoryItem) -> int:
-    return len(item.get("events", ()))
+    return len(item["events"]) if "events" in item else 0
 
 
 class LastEvents:

@@ -6,13 +6,15 @@ form that the daemon uses in sentences, such as ``node 2``.
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import cast
 
 from vizd.cli.output import Output
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.timestamps import MAX_MS, time_text
 from vizd.events.selection import MAX_ID
+from vizd.messages.history import HistoryItem, Totals
+from vizd.messages.statuses import State
 from vizd.util.time_units import two_units_text
 
 __all__ = [
@@ -37,21 +39,21 @@ _MAX_AHEAD_MS = 60_000
 """An ``--at`` may be this much after the daemon's time, because it can come from another clock, or be rounded."""
 
 
-async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[str, Any]:
+async def read_state_without_events(api: Api, at_ms: int | None = None) -> State:
     """Return a small answer of ``/api/state``: its time, its position and the statuses of the nodes."""
     # The endpoint can't leave out the events, so this asks for those of a shard that no real cluster has.
     return await api.state(at_ms=at_ms, types=("shard",), shards=(MAX_ID,))
 
 
-async def read_totals(api: Api, from_ms: int, to_ms: int | None, nodes: Iterable[int | str] = ()) -> dict[str, Any]:
+async def read_totals(api: Api, from_ms: int, to_ms: int | None, nodes: Iterable[int | str] = ()) -> Totals:
     """Return the last item of a history without events, which says what a range lacks."""
     items = await read_gaps_and_totals(api, from_ms, to_ms, nodes)
-    return items[-1]
+    return cast(Totals, items[-1])
 
 
 async def read_gaps_and_totals(
     api: Api, from_ms: int, to_ms: int | None, nodes: Iterable[int | str] = ()
-) -> list[dict[str, Any]]:
+) -> list[HistoryItem]:
     """Return all items of a history without events."""
     history = api.history(from_ms=from_ms, to_ms=to_ms, nodes=nodes, types=("shard",), shards=(MAX_ID,))
     return [item async for item in history]
@@ -63,7 +65,7 @@ async def read_gaps_and_totals(
 async def daemon_now_ms(api: Api) -> int:
     """Return the current time by the daemon's clock. A daemon that serves an incident file gives the file's end."""
     state = await read_state_without_events(api)
-    return int(state["at"])
+    return state["at"]
 
 
 async def with_log_length(api: Api, text: str) -> str:

@@ -1,12 +1,13 @@
 """The warnings about times and events that an answer lacks. The functions are pure."""
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
 
 from vizd.cli.text import quantity_text
 from vizd.cli.times import with_span
 from vizd.client.timestamps import time_text
 from vizd.diagnosis.verdicts.phrases import joined
+from vizd.messages.limits import Unrecorded
+from vizd.messages.websocket import Loss
 
 __all__ = ["lost_text", "unrecorded_text"]
 
@@ -14,7 +15,7 @@ _MAX_NAMED = 3
 """A warning names this many periods or nodes, and counts the others, so that it stays a few lines long."""
 
 
-def unrecorded_text(periods: Sequence[Mapping[str, int]]) -> str:
+def unrecorded_text(periods: Sequence[Unrecorded]) -> str:
     """Return the warning for the field ``unrecorded`` of an answer. It names the longest periods."""
     longest_first = sorted(periods, key=lambda period: period["from_ms"] - period["to_ms"])
     named = sorted(longest_first[:_MAX_NAMED], key=lambda period: period["from_ms"])
@@ -24,13 +25,13 @@ def unrecorded_text(periods: Sequence[Mapping[str, int]]) -> str:
     return f"the daemon has no record of the time {joined(texts)}, so what happened then may be missing"
 
 
-def _period_text(period: Mapping[str, int]) -> str:
+def _period_text(period: Unrecorded) -> str:
     if period["from_ms"] == 0:
         return f"before {time_text(period['to_ms'])}"
     return with_span("", period["from_ms"], period["to_ms"]).lstrip()
 
 
-def lost_text(losses: Sequence[Mapping[str, Any]], name_of: Callable[[int], str]) -> str:
+def lost_text(losses: Sequence[Loss], name_of: Callable[[int], str]) -> str:
     """Return the warning for the field ``lost`` of a history. It names the nodes that have lost the most."""
     most_first = sorted(losses, key=lambda loss: -loss["events"])
     texts = [f"{quantity_text(loss['events'], 'event')} of {name_of(loss['node'])}" for loss in most_first[:_MAX_NAMED]]

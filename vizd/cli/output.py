@@ -24,6 +24,8 @@ from vizd.cli.times import TIME_OF_DAY, DaemonClock, with_span
 from vizd.client.messages import Disconnected
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import EventClass
+from vizd.messages.history import Gap, MissingEvents, Totals
+from vizd.messages.limits import MayBeIncomplete, MayBeOutside, MayBeStale, MayBeUnrecorded, Stale
 from vizd.util.printable import escape_unprintable
 
 __all__ = ["Output", "encode_json", "is_real_terminal", "json_text", "new_console", "print_start_of_csv"]
@@ -114,7 +116,7 @@ class Output:
         type_label = TYPE_LABELS.get(type_name) or escape_unprintable(type_name)
         return f"{time}  {type_label:<5} {padded(subject, _SUBJECT_WIDTH)} {text}"
 
-    def print_gap(self, gap: Mapping[str, Any], remark: str = "") -> None:
+    def print_gap(self, gap: Gap, remark: str = "") -> None:
         """Print that events are missing. A line of text ends with ``remark``."""
         if self.is_json:
             self.print_json({"gap": gap})
@@ -124,7 +126,7 @@ class Output:
             reason = escape_unprintable(gap["reason"])
             click.echo(_coloured(f"-- {_gap_text(gap)} ({reason}){remark}", "red"))
 
-    def print_history_gap(self, gap: Mapping[str, Any], from_ms: int | None) -> None:
+    def print_history_gap(self, gap: Gap, from_ms: int | None) -> None:
         """Print a gap of a history that starts at ``from_ms``. Call ``warn_if_start_is_missing`` at its end."""
         # That warning says the same, in words that also fit the first start of a daemon.
         is_before_log = gap["reason"] == "restart" and gap["from_ms"] == from_ms
@@ -188,18 +190,18 @@ class Output:
         """Print why the results may not be what the user expects. This is printed even with ``--json``."""
         click.echo(_wrapped(f"vizctl: warning: {text}", sys.stderr), err=True)
 
-    def warn_if_incomplete(self, answer: Mapping[str, Any]) -> None:
+    def warn_if_incomplete(self, answer: MayBeIncomplete) -> None:
         """Print a warning if a limit of the daemon has removed a part of an answer."""
         if "complete_from_ms" in answer:
             since = time_text(answer["complete_from_ms"])
             self.print_warning(f"there were more changes than the daemon keeps: some data before {since} is missing")
 
-    def warn_if_unrecorded(self, answer: Mapping[str, Any]) -> None:
+    def warn_if_unrecorded(self, answer: MayBeUnrecorded) -> None:
         """Warn if the answer is about times of which the daemon has no record."""
         if periods := answer.get("unrecorded"):
             self.print_warning(unrecorded_text(periods))
 
-    def warn_if_events_are_missing(self, totals: Mapping[str, Any]) -> None:
+    def warn_if_events_are_missing(self, totals: MissingEvents) -> None:
         """Warn if the totals of a history have unrecorded times, or nodes that have lost events."""
         self.warn_if_unrecorded(totals)
         if losses := totals.get("lost"):
@@ -207,17 +209,17 @@ class Output:
         if totals.get("truncated"):
             self.print_warning("further events may have been lost: the daemon's record of losses has reached its limit")
 
-    def warn_if_stale(self, answer: Mapping[str, Any]) -> None:
+    def warn_if_stale(self, answer: MayBeStale) -> None:
         """Warn if the answer says that the daemon stores no new events. Call it before the answer is printed."""
         stale = answer.get("stale")
         if stale:
             self.print_stale_warning(stale)
 
-    def print_stale_warning(self, stale: Mapping[str, Any]) -> None:
+    def print_stale_warning(self, stale: Stale) -> None:
         """Warn that the daemon stores no new events, from the field ``stale`` of an answer or a summary."""
         self.print_warning(f"nothing is known about the time after {time_text(stale['since_ms'])}. {stale['text']}")
 
-    def warn_if_outside_history(self, answer: Mapping[str, Any]) -> None:
+    def warn_if_outside_history(self, answer: MayBeOutside) -> None:
         """Warn if the answer says that its time range is outside the daemon's history."""
         outside = answer.get("outside")
         if outside:
@@ -225,7 +227,7 @@ class Output:
             warning = f"{requested} is outside the daemon's history, which is"
             self.print_warning(with_span(warning, outside["stored_from_ms"], outside["stored_to_ms"]))
 
-    def warn_if_start_is_missing(self, totals: Mapping[str, Any], from_ms: int | None) -> None:
+    def warn_if_start_is_missing(self, totals: Totals, from_ms: int | None) -> None:
         """Warn if a range is outside the daemon's log, or begins before it.
 
         A ``from_ms`` of ``None`` or 0 asks for the whole log. Then only an empty result needs the warning: it would
@@ -265,7 +267,7 @@ def is_real_terminal(console: Console) -> bool:
     return console.is_terminal and console.file.isatty()
 
 
-def _gap_text(gap: Mapping[str, Any]) -> str:
+def _gap_text(gap: Gap) -> str:
     """Return the times of a gap and the number of its events, as far as they are known."""
     span = ""
     if gap.get("from_ms") is not None:

@@ -7,15 +7,12 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Any
 
-from vizd.cli.last_events import HistoryItem
 from vizd.cli.lookup import read_totals
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
+from vizd.messages.history import Batch, HistoryItem
 
 __all__ = ["resumed_history"]
-
-_MISSING_FIELDS = ("lost", "truncated", "unrecorded")
-"""The fields of the totals that say what the range lacks."""
 
 
 async def resumed_history(
@@ -63,16 +60,16 @@ class _Progress:
 
     def advance(self, item: HistoryItem) -> None:
         if "gap" in item:
-            self.reached_ms = item["gap"]["to_ms"]
+            self.reached_ms = item["gap"]["to_ms"] or self.reached_ms
         elif "events" in item:
             self.reached_ms = item["window_end"]
             self.event_count += len(item["events"])
 
-    def exceeds_limit(self, item: HistoryItem) -> bool:
-        """Return whether the limit leaves out this item. It never leaves out a gap, or the first batch."""
-        if self.limit is None or self.event_count == 0 or "events" not in item:
+    def exceeds_limit(self, batch: Batch) -> bool:
+        """Return whether the limit leaves out this batch. It never leaves out the first."""
+        if self.limit is None or self.event_count == 0:
             return False
-        return self.event_count + len(item["events"]) > self.limit
+        return self.event_count + len(batch["events"]) > self.limit
 
 
 async def _remaining_items(api: Api, filter_lists: dict[str, Any], progress: _Progress) -> AsyncGenerator[HistoryItem]:
@@ -88,17 +85,13 @@ async def _remaining_items(api: Api, filter_lists: dict[str, Any], progress: _Pr
                 totals = item
             elif next_from is not None:
                 continue  # After the limit, only the totals are needed.
-            elif progress.exceeds_limit(item):
+            elif "events" in item and progress.exceeds_limit(item):
                 next_from = item["window_start"]
             else:
                 yield item
-    # It is about the rest of the range, for which the answer has had a gap.
-    totals.pop("outside", None)
     next_from = next_from or totals["next_from"]
     # The earlier answers were cut off before their totals, and this one may reach beyond the limit.
     whole_range = await read_totals(api, progress.from_ms, next_from or to_ms, filter_lists["nodes"])
-    for name in _MISSING_FIELDS:
-        totals.pop(name, None)
-        if name in whole_range:
-            totals[name] = whole_range[name]
-    yield totals | {"total_events": progress.event_count, "next_from": next_from}
+    # The history has had a gap for what is outside the log.
+    whole_range.pop("outside", None)
+    yield whole_range | {"total_events": progress.event_count, "next_from": next_from}

@@ -6,7 +6,7 @@ a *row* of the table.
 
 from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum, auto
-from typing import Any
+from typing import Any, cast
 
 from rich.cells import cell_len
 from rich.text import Text
@@ -14,6 +14,7 @@ from rich.text import Text
 from vizd.cli.event_text import NameOf
 from vizd.cli.table_text import UNKNOWN, count_text, ms_text, percent_text, table_lines
 from vizd.client.incidents import Incident
+from vizd.messages.statuses import MeasuredReplica, MeasuredShard, Shards, ShardStatus
 from vizd.util.name_order import NameKey, name_order
 from vizd.util.printable import escape_unprintable
 from vizd.util.time_units import two_units_text
@@ -45,14 +46,13 @@ _UNUSED_REASONS = ("not-open", "partly-open", "left")
 """With these values of ``writes_reason``, a shard is not in use, which is no problem. For example, NoriKV opens a shard
 only at its first request."""
 
-Row = Mapping[str, Any]
-"""An item of ``/api/shards``, or the status of a shard."""
+Row = MeasuredShard | ShardStatus
 
 
 def writes_of(status: Row) -> str:
     """Return whether a shard takes writes: ``yes`` or a key of ``WRITES_TEXTS``."""
     if not status["at_risk"]:
-        return str(status["writes"])
+        return status["writes"]
     # The reason ``failing`` gets milder words: nodes have counted failed writes, but other writes may succeed.
     if status["writes_reason"] == "failing":
         return "failing"
@@ -94,7 +94,7 @@ def _shards_in(subject: Mapping[str, Any]) -> Sequence[int]:
     return []
 
 
-def measured_spans_text(answer: Mapping[str, Any]) -> str:
+def measured_spans_text(answer: Shards) -> str:
     """Return the spans that an answer of ``/api/shards`` covers, such as ``elections of 10 min, storage of 1 min``."""
     elections = two_units_text(answer["to_ms"] - answer["elections_from_ms"])
     storage = two_units_text(answer["to_ms"] - answer["from_ms"])
@@ -155,20 +155,23 @@ class ShardTable:
             case "shard":
                 return ()
             case "writes":
-                return self._condition(row), _highest_first(row.get("fsync_p99_ms"))
-            case "leader" if row["leader"] is None:
-                return ()
+                return self._condition(row), _highest_first(_measured(row).get("fsync_p99_ms"))
             case "leader":
-                return (self._name_order(row["leader"]),)
+                return () if row["leader"] is None else (self._name_order(row["leader"]),)
             case "replicas":
                 # The fewer replicas are up, the worse. Among equals, the shard that should have more is worse.
                 return self._up_count(row), -len(row["replicas"])
             case "fsync":
-                return _highest_first(row.get("fsync_p99_ms"))
-            case "load" if row.get("writes_per_s") is not None:
-                return _highest_first(row["reads_per_s"] + row["writes_per_s"])
+                return _highest_first(_measured(row).get("fsync_p99_ms"))
+            case "load":
+                load = _load(row)
+                return _highest_first(sum(load) if load else None)
+            case "elections":
+                return _highest_first(_measured(row).get("elections"))
+            case "stalls":
+                return _highest_first(_measured(row).get("stalls"))
             case _:
-                return _highest_first(row.get(column))
+                return _highest_first(_measured(row).get("heat"))
 
     def _condition(self, row: Row) -> _Condition:
         writes = writes_of(row)
@@ -182,7 +185,7 @@ class ShardTable:
             return _Condition.HAS_PROBLEM
         if writes != "yes":
             return _Condition.NOT_KNOWN
-        if row.get("stalls"):
+        if _measured(row).get("stalls"):
             return _Condition.HAS_STALLED
         return _Condition.WELL
 
@@ -192,7 +195,7 @@ class ShardTable:
         :param kept_column: a column that is not left out, such as the one by which the rows are sorted.
         """
         long_rows = [self._cells(row, is_short=False) for row in rows]
-        is_counted = any(row.get("writes_per_s") is not None for row in rows)
+        is_counted = any(_load(row) for row in rows)
         columns = [column for column in SHARD_COLUMNS if column != "load" or is_counted]
         lines = table_lines(columns, long_rows, width)
         if max(map(cell_len, lines)) > width:
@@ -210,10 +213,10 @@ class ShardTable:
             "writes": self._writes_cell(row),
             "leader": self._leader_cell(row),
             "replicas": self._replicas_cell(row, is_short),
-            "elections": count_text(row.get("elections")),
-            "fsync": ms_text(row.get("fsync_p99_ms")),
+            "elections": count_text(_measured(row).get("elections")),
+            "fsync": ms_text(_measured(row).get("fsync_p99_ms")),
             "stalls": self._stalls_cell(row),
-            "heat": percent_text(row.get("heat")),
+            "heat": percent_text(_measured(row).get("heat")),
             "load": _load_cell(row),
         }
 
@@ -228,7 +231,7 @@ class ShardTable:
     def _leader_cell(self, row: Row) -> str:
         if row["state"] == "none":
             return "none"
-        if row["state"] == "unknown":
+        if row["leader"] is None:
             return "?"
         return self._label(row["leader"])
 
@@ -242,7 +245,7 @@ class ShardTable:
         return ", ".join(map(self._label_with_state, nodes))
 
     def _stalls_cell(self, row: Row) -> str:
-        count = count_text(row.get("stalls"))
+        count = count_text(_measured(row).get("stalls"))
         # The replicas of a status are only numbers, without measurements.
         measured_replicas = [replica for replica in row["replicas"] if isinstance(replica, dict)]
         stalled_nodes = [replica["node"] for replica in measured_replicas if replica["stalls"]]
@@ -270,10 +273,24 @@ class ShardTable:
         return states.count("up")
 
 
+def _measured(row: Row) -> MeasuredShard:
+    """Return a row so that its measurements can be read with ``get``. A plain status lacks them."""
+    return cast(MeasuredShard, row)
+
+
+def _load(row: Row) -> tuple[float, float] | None:
+    """Return the reads and the writes per second, if they are counted."""
+    reads_per_s = _measured(row).get("reads_per_s")
+    writes_per_s = _measured(row).get("writes_per_s")
+    return None if writes_per_s is None else (reads_per_s or 0, writes_per_s)
+
+
 def _load_cell(row: Row) -> str:
-    if row.get("writes_per_s") is None:
+    load = _load(row)
+    if load is None:
         return UNKNOWN
-    return f"{_load_text(row['reads_per_s'])} reads/s, {_load_text(row['writes_per_s'])} writes/s"
+    reads_per_s, writes_per_s = load
+    return f"{_load_text(reads_per_s)} reads/s, {_load_text(writes_per_s)} writes/s"
 
 
 def _load_text(per_s: float) -> str:
@@ -294,6 +311,6 @@ def _replica_nodes(row: Row) -> list[int]:
     return [_node_of(replica) for replica in row["replicas"]]
 
 
-def _node_of(replica: int | Mapping[str, Any]) -> int:
+def _node_of(replica: int | MeasuredReplica) -> int:
     """Return the node of a replica, which is just a number in a status, and a map in ``/api/shards``."""
     return replica if isinstance(replica, int) else replica["node"]

@@ -17,6 +17,7 @@ from vizd.cli.text import without_isolates
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import KINDS
+from vizd.messages.history import Gap
 from vizd.messages.notifications import PAGE, SENT, Notification, receiver_identity
 from vizd.util.printable import escape_unprintable
 
@@ -90,7 +91,7 @@ def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameO
     }
 
 
-def gap_row(gap: Mapping[str, Any], text: str) -> dict[str, Any]:
+def gap_row(gap: Gap, text: str) -> dict[str, Any]:
     """Return the values of a gap by column, for the CSV of events.
 
     :param text: describes the gap, in the column ``text``.

@@ -5,7 +5,8 @@
         async for item in api.history(types=["raft"]):
             ...
 
-A request that fails raises ``DaemonError``, with a text of one line for the user. It is never retried.
+A request that fails raises ``DaemonError``, with a text of one line for the user. It is never retried. An answer
+is a plain ``dict`` with all fields that the daemon has sent; ``vizd.messages`` declares those that are checked.
 """
 
 from collections.abc import AsyncGenerator, Callable, Iterable
@@ -13,18 +14,26 @@ from contextlib import aclosing
 from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self, cast
+from typing import Self
 from urllib.parse import quote
 
-import msgspec
-
 from vizd.client.address import Address, Token
-from vizd.client.errors import VERSION_ADVICE, DaemonError
+from vizd.client.checked_answers import checked, checked_cluster, checked_history_item
+from vizd.client.errors import DaemonError
 from vizd.client.http_client import HttpClient, Parameters, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
+from vizd.messages.availability import Availability
+from vizd.messages.daemon import Health, Stats
+from vizd.messages.findings import Insight
+from vizd.messages.history import HistoryItem
+from vizd.messages.incidents import Copies, OneIncident
+from vizd.messages.notifications import Notifications
 from vizd.messages.runs import RunResult
+from vizd.messages.statuses import Cluster, Shards, State
 from vizd.messages.stops import OkToStop, OpenShards
+from vizd.messages.storage import Storage
+from vizd.messages.timeline import Coverage, Timeline
 
 __all__ = ["Api", "request_compactions"]
 
@@ -85,15 +94,15 @@ class Api:
         await self._http.close()
 
     async def _get_checked[T](self, declaration: type[T], path: str, parameters: Parameters) -> T:
-        return _checked(declaration, await self._http.get_map(path, parameters), self._http.url(path))
+        return checked(declaration, await self._http.get_map(path, parameters), self._http.url(path))
 
-    async def stats(self) -> dict[str, Any]:
+    async def stats(self) -> Stats:
         """Return ``/api/stats``: the counters of the daemon itself, and those of each publisher."""
-        return await self._http.get_map("/api/stats", {})
+        return await self._get_checked(Stats, "/api/stats", {})
 
-    async def health(self) -> dict[str, Any]:
+    async def health(self) -> Health:
         """Return ``/health``, also if the daemon is unhealthy."""
-        return await self._http.get_health()
+        return checked(Health, await self._http.get_health(), self._http.url("/health"))
 
     async def state(
         self,
@@ -102,32 +111,34 @@ class Api:
         nodes: Iterable[int | str] = (),
         types: Iterable[str] = (),
         shards: Iterable[int | str] = (),
-    ) -> dict[str, Any]:
+    ) -> State:
         """Return ``/api/state``: the newest event of each key.
 
         :param at_ms: the time of the state; ``None``: now.
         """
-        return await self._http.get_map("/api/state", {"at": at_ms, **_filter_parameters(nodes, types, shards)})
+        return await self._get_checked(State, "/api/state", {"at": at_ms, **_filter_parameters(nodes, types, shards)})
 
-    async def coverage(self, *, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, Any]:
+    async def coverage(self, *, from_ms: int | None = None, to_ms: int | None = None) -> Coverage:
         """Return ``/api/coverage``: when events of each node are missing."""
-        return await self._http.get_map("/api/coverage", {"from": from_ms, "to": to_ms})
+        return await self._get_checked(Coverage, "/api/coverage", {"from": from_ms, "to": to_ms})
 
     async def cluster(
         self, *, from_ms: int | None = None, to_ms: int | None = None, after: int | None = None
-    ) -> dict[str, Any]:
+    ) -> Cluster:
         """Return ``/api/cluster``: the verdict about each node and shard, now or over time.
 
         :param after: the ``change`` of an earlier answer, to receive only later changes.
         """
-        return await self._http.get_map("/api/cluster", {"from": from_ms, "to": to_ms, "after": after})
+        path = "/api/cluster"
+        answer = await self._http.get_map(path, {"from": from_ms, "to": to_ms, "after": after})
+        return checked_cluster(answer, self._http.url(path))
 
-    async def shards(self, *, at_ms: int | None = None, shards: Iterable[int] = ()) -> dict[str, Any]:
+    async def shards(self, *, at_ms: int | None = None, shards: Iterable[int] = ()) -> Shards:
         """Return ``/api/shards``: each shard with its elections and the measurements of its replicas.
 
         :param at_ms: the time of the answer; ``None``: now.
         """
-        return await self._http.get_map("/api/shards", {"at": at_ms, **_filter_parameters(shards=shards)})
+        return await self._get_checked(Shards, "/api/shards", {"at": at_ms, **_filter_parameters(shards=shards)})
 
     async def ok_to_stop(self, nodes: Iterable[int | str] = ()) -> OkToStop:
         """Return ``/api/ok-to-stop``: whether some nodes may be stopped together. This takes up to 8 s.
@@ -144,9 +155,9 @@ class Api:
         """
         return await self._get_checked(OpenShards, "/api/open-shards", {"node": str(node)})
 
-    async def insight(self) -> dict[str, Any]:
+    async def insight(self) -> Insight:
         """Return ``/api/insight``: the findings."""
-        return await self._http.get_map("/api/insight", {})
+        return await self._get_checked(Insight, "/api/insight", {})
 
     async def incidents(
         self,
@@ -166,12 +177,11 @@ class Api:
         parameters: dict[str, str | int | None] = {"from": from_ms, "to": to_ms, "at": at_ms}
         if only_open:
             parameters["open"] = "true"
-        answer = await self._http.get_map("/api/incidents", parameters)
-        return cast(Incidents, answer)
+        return await self._get_checked(Incidents, "/api/incidents", parameters)
 
-    async def incident(self, incident_id: str) -> dict[str, Any]:
+    async def incident(self, incident_id: str) -> OneIncident:
         """Return ``/api/incidents/ID``: an incident, even a merged or archived one, and its parts in the archive."""
-        return await self._http.get_map(_incident_path(incident_id), {})
+        return await self._get_checked(OneIncident, _incident_path(incident_id), {})
 
     def incident_file(self, incident_id: str, *, part: str | None = None) -> AsyncGenerator[bytes]:
         """Yield the incident file of one incident in pieces, as they arrive. ``vizctl replay`` can read it.
@@ -197,16 +207,18 @@ class Api:
 
     async def notifications(
         self, *, incident: str | None = None, from_ms: int | None = None, to_ms: int | None = None
-    ) -> dict[str, Any]:
+    ) -> Notifications:
         """Return ``/api/notifications``: the messages that were sent, have failed, or were held back.
 
         :param incident: the ``id`` of the only incident; ``None``: all.
         """
-        return await self._http.get_map("/api/notifications", {"incident": incident, "from": from_ms, "to": to_ms})
+        return await self._get_checked(
+            Notifications, "/api/notifications", {"incident": incident, "from": from_ms, "to": to_ms}
+        )
 
-    async def availability(self, *, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, Any]:
+    async def availability(self, *, from_ms: int | None = None, to_ms: int | None = None) -> Availability:
         """Return ``/api/availability``: for how long all shards took writes, in total and on each day of UTC."""
-        return await self._http.get_map("/api/availability", {"from": from_ms, "to": to_ms})
+        return await self._get_checked(Availability, "/api/availability", {"from": from_ms, "to": to_ms})
 
     async def availability_csv(self, *, from_ms: int | None = None, to_ms: int | None = None) -> str:
         """Return the days of ``availability`` as CSV."""
@@ -218,13 +230,12 @@ class Api:
 
         :param at_ms: the time of the answer; ``None``: now.
         """
-        answer = await self._http.get_map("/api/reachability", {"at": at_ms})
-        return cast(Reachability, answer)
+        return await self._get_checked(Reachability, "/api/reachability", {"at": at_ms})
 
     async def copies(self) -> list[ShardCopies]:
         """Return the items of ``/api/copies``: which nodes have a replica of each shard."""
-        answer = await self._http.get_map("/api/copies", {})
-        return cast(list[ShardCopies], answer["copies"])
+        answer = await self._get_checked(Copies, "/api/copies", {})
+        return answer["copies"]
 
     async def timeline(
         self,
@@ -233,10 +244,10 @@ class Api:
         to_ms: int | None = None,
         step_ms: int | None = None,
         nodes: Iterable[int] = (),
-    ) -> dict[str, Any]:
+    ) -> Timeline:
         """Return ``/api/timeline``: event counts and measurements in equal time steps."""
         parameters = {"from": from_ms, "to": to_ms, "step_ms": step_ms, **_filter_parameters(nodes=nodes)}
-        return await self._http.get_map("/api/timeline", parameters)
+        return await self._get_checked(Timeline, "/api/timeline", parameters)
 
     async def history(
         self,
@@ -248,7 +259,7 @@ class Api:
         shards: Iterable[int | str] = (),
         limit: int | None = None,
         last: int | None = None,
-    ) -> AsyncGenerator[dict[str, Any]]:
+    ) -> AsyncGenerator[HistoryItem]:
         """Yield the items of ``/api/history`` as they arrive, so the answer can be larger than the memory.
 
         A caller that may stop early has to close the generator: ``async with aclosing(api.history()) as items``.
@@ -265,18 +276,20 @@ class Api:
         path = "/api/history"
         filter_parameters = _filter_parameters(nodes, types, shards)
         parameters = {"from": from_ms, "to": to_ms, "limit": limit, "last": last, **filter_parameters}
+        url = self._http.url(path)
         is_complete = False
         async with aclosing(self._http.get_items(path, parameters)) as items:
             async for item in items:
                 is_complete = "total_events" in item
-                yield item
+                yield checked_history_item(item, url)
         if not is_complete:
-            raise incomplete_error(self._http.url(path))
+            raise incomplete_error(url)
 
 
-async def request_compactions(api: Api, from_ms: int) -> dict[str, Any]:
+async def request_compactions(api: Api, from_ms: int) -> Storage:
     """Return ``/api/storage`` with the compactions since a time. Unlike the methods of ``Api``, this is not public."""
-    return await api._http.get_map("/api/storage", {"from": from_ms, "kinds": "compaction", "limit": _MAX_SPANS})
+    parameters: Parameters = {"from": from_ms, "kinds": "compaction", "limit": _MAX_SPANS}
+    return await api._get_checked(Storage, "/api/storage", parameters)
 
 
 async def request_check(api: Api, parameters: Parameters) -> AsyncGenerator[RunResult]:
@@ -286,7 +299,7 @@ async def request_check(api: Api, parameters: Parameters) -> AsyncGenerator[RunR
     try:
         async with aclosing(api._http.get_items(path, parameters)) as items:
             async for item in items:
-                result = _checked(RunResult, item, api._http.url(path))
+                result = checked(RunResult, item, api._http.url(path))
                 is_complete = not result["pending"]
                 yield result
     except DaemonError as error:
@@ -295,18 +308,6 @@ async def request_check(api: Api, parameters: Parameters) -> AsyncGenerator[RunR
         raise DaemonError(f"the daemon has no {path}: upgrade it, or export the run and use --file") from None
     if not is_complete:
         raise incomplete_error(api._http.url(path))
-
-
-def _checked[T](declaration: type[T], answer: dict[str, Any], url: str) -> T:
-    """Return an answer unchanged, and so with the further fields of a newer daemon.
-
-    :raises DaemonError: a declared field is missing, has another type, or is outside its range.
-    """
-    try:
-        msgspec.convert(answer, declaration)
-    except msgspec.ValidationError as error:
-        raise DaemonError(f"{url}: the answer is not understood ({error}); {VERSION_ADVICE}") from None
-    return cast(T, answer)
 
 
 def _incident_path(incident_id: str) -> str:

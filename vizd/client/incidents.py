@@ -19,9 +19,9 @@ from vizd.messages.incidents import (
     Report,
     ShardCopies,
     Silence,
-    Stale,
     Step,
 )
+from vizd.messages.limits import Stale
 
 __all__ = [
     "Acknowledgement",

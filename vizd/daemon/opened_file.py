@@ -25,11 +25,11 @@ from vizd.eventlog.interfaces import ILog
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Totals
+from vizd.messages.daemon import Health, Ready, Stats
 from vizd.monitoring.cluster_metrics import ClusterCollector
-from vizd.monitoring.health import StatsSource
 from vizd.monitoring.metrics import Exposition
+from vizd.monitoring.stats import StatsSource, read_stats
 from vizd.monitoring.tally import Tally
-from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.web.admission import Admission
 from vizd.web.routes import create_root
@@ -146,13 +146,13 @@ class _FileStatus:
         self._clients = clients
         self._opened_s = time.monotonic()
 
-    def health(self) -> tuple[int, dict[str, Any]]:
+    def health(self) -> tuple[int, Health]:
         return 200, {"status": "ok", "version": __version__}
 
-    def ready(self) -> tuple[int, dict[str, Any]]:
+    def ready(self) -> tuple[int, Ready]:
         return 200, {"status": "ready"}
 
-    def stats(self) -> dict[str, Any]:
+    def stats(self) -> Stats:
         source = StatsSource(
             uptime_ms=int((time.monotonic() - self._opened_s) * 1000),
             log=self._log,
@@ -173,4 +173,4 @@ class _FileStatus:
             simulated_nodes=self._simulated_nodes,
             archive=None,
         )
-        return read_fields(STATS, source)
+        return read_stats(source)

@@ -2,13 +2,14 @@
 
 from collections.abc import Callable
 from dataclasses import fields
-from typing import Any, Protocol
+from typing import Protocol
 
 from vizd.actions.all_actions import Actions
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.incidents.present import Present
 from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.folds import Folds
+from vizd.messages.daemon import Health, Ready, Stats
 from vizd.monitoring.metrics import Exposition
 from vizd.web.parts import DaemonParts
 from vizd.web.stream_parts import StreamParts
@@ -24,13 +25,13 @@ class Status(Protocol):
 
     cluster_name: str | None
 
-    def health(self) -> tuple[int, dict[str, Any]]:
+    def health(self) -> tuple[int, Health]:
         """Return the HTTP status and the body of ``/health``."""
 
-    def ready(self) -> tuple[int, dict[str, Any]]:
+    def ready(self) -> tuple[int, Ready]:
         """Return the HTTP status and the body of ``/ready``."""
 
-    def stats(self) -> dict[str, Any]:
+    def stats(self) -> Stats:
         """Return the body of ``/api/stats``."""
 
 

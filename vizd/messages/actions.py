@@ -3,7 +3,8 @@
 from typing import Annotated, NotRequired, TypedDict
 
 from vizd.messages.fields import U32, Ms
-from vizd.messages.incidents import Silence, Stale
+from vizd.messages.incidents import Silence
+from vizd.messages.limits import Stale
 
 __all__ = ["ForgottenNode", "NewSilence", "Operator", "Silences"]
 

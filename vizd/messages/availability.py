@@ -3,11 +3,12 @@
 ``vizd.messages.fields`` explains the annotations.
 """
 
-from typing import Annotated, TypedDict
+from typing import Annotated, NotRequired, TypedDict
 
-from vizd.messages.fields import Ms
+from vizd.messages.fields import Ms, Ref
+from vizd.messages.limits import MayBeStale
 
-__all__ = ["Times", "Unrecorded"]
+__all__ = ["Availability", "Times"]
 
 
 class Times(TypedDict):
@@ -25,8 +26,9 @@ class Times(TypedDict):
     share: Annotated[float | None, "`with_writes_ms` / `judged_ms`, rounded down; null if no time was judged"]
 
 
-class Unrecorded(TypedDict):
-    """A time of which the daemon has no record: it did not run, stored nothing, or has deleted what it knew."""
+class Availability(MayBeStale):
+    """For how long all shards took writes, in total and on each day."""
 
-    from_ms: Annotated[Ms, "its start; 0 for the time before the record"]
-    to_ms: Annotated[Ms, "its end"]
+    total: Annotated[Times, Ref("Times")]
+    days: list[Annotated[Times, Ref("Times")]]
+    zone: NotRequired[Annotated[str, "only if the days are those of the requested `zone`: its name"]]

@@ -6,6 +6,7 @@ client does not check:
 
 - a string: the description of the field
 - a ``Format``: a kind of value that has a schema of its own, such as a time
+- a ``Ref``: the name under which the documents have the schema of the value
 - a tuple: the possible values
 - a type: the type that this daemon sends, if it is narrower. It has to be the first note
 - ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``.
@@ -25,11 +26,11 @@ import msgspec
 __all__ = [
     "IF_SET",
     "U32",
-    "CheckedU32",
     "FieldType",
     "Format",
     "Ms",
     "PositionText",
+    "Ref",
     "declared_fields",
     "field_type",
     "message_fields",
@@ -50,16 +51,39 @@ class Format(Enum):
     INCIDENT_ID = auto()
     RULE = auto()
     SEVERITY = auto()
-    EVENT = auto()
-    COUNTS = auto()
-    WINDOWS = auto()
+    SIGNED = auto()
+    PORT = auto()
+    EVENT_TYPE = auto()
+    COUNTS_BY_TYPE = auto()
+    STATUS = auto()
+    NODE_STATE = auto()
+    VERDICT = auto()
+    STREAM = auto()
+    SHARD_STATE = auto()
+    SHARD_REASON = auto()
+    WRITES = auto()
+    WRITES_REASON = auto()
+    LIVENESS = auto()
+    COVERAGE = auto()
+    LANE_KIND = auto()
+    SPAN_KIND = auto()
+    MARK_KIND = auto()
+    SPAN_END = auto()
+    HEAT_METRIC = auto()
+    PART = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Ref:
+    """A note on a value whose schema has a name in the OpenAPI and AsyncAPI documents."""
+
+    name: str
 
 
 IF_SET = sentinel("IF_SET")
 """A note on a field that the daemon leaves out if it is empty, false or ``None``."""
-U32 = Annotated[int, Format.U32]
-CheckedU32 = Annotated[U32, msgspec.Meta(ge=0, lt=2**32)]
-Ms = Annotated[int, Format.MS]
+U32 = Annotated[int, Format.U32, msgspec.Meta(ge=0, lt=2**32)]
+Ms = Annotated[int, Format.MS, msgspec.Meta(ge=0)]
 """Milliseconds since the Unix epoch."""
 PositionText = Annotated[str, Format.POSITION]
 """A place between two windows of the log, as clients receive it."""
@@ -71,7 +95,7 @@ class FieldType:
 
     :ivar base: a class, such as ``int``, ``list`` or a ``TypedDict``.
     :ivar item: for a ``list`` or a ``dict``, the type of its values.
-    :ivar format: the kind of value, if it has a schema of its own.
+    :ivar format: the kind of value or the name of its schema, if it has a schema of its own.
     :ivar choices: the possible values; empty: all values of ``base``.
     :ivar description: the text for users, in Markdown; can be empty.
     :ivar is_nullable: whether the value can be ``null``.
@@ -80,7 +104,7 @@ class FieldType:
 
     base: Any
     item: FieldType | None = None
-    format: Format | None = None
+    format: Format | Ref | None = None
     choices: tuple[str, ...] = ()
     description: str = ""
     is_nullable: bool = False
@@ -116,7 +140,7 @@ def _with_note(field: FieldType, note: Any) -> FieldType:
     """Return ``field`` as changed by one note of ``Annotated``. The docstring of this module lists the notes."""
     if isinstance(note, str):
         return replace(field, description=note)
-    if isinstance(note, Format):
+    if isinstance(note, Format | Ref):
         return replace(field, format=note)
     if isinstance(note, tuple):
         return replace(field, choices=note)

@@ -11,13 +11,14 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
-from vizd.messages.availability import Unrecorded
-from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
+from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText, Ref
+from vizd.messages.limits import MayBeIncomplete, MayBeOutside, MayBeStale, MayBeUnrecorded, Stale, Unrecorded
 
 __all__ = [
     "Acknowledgement",
     "Action",
     "Advice",
+    "ArchivedPart",
     "Change",
     "ClusterSummary",
     "Copies",
@@ -26,12 +27,12 @@ __all__ = [
     "Incident",
     "IncidentUpdate",
     "Incidents",
+    "OneIncident",
     "Reachability",
     "ReachabilityNode",
     "Report",
     "ShardCopies",
     "Silence",
-    "Stale",
     "Step",
     "Summary",
 ]
@@ -173,15 +174,15 @@ class Incident(TypedDict):
     rest: str
     cause: str
     open: bool
-    from_ms: int
-    to_ms: int | None
+    from_ms: Ms
+    to_ms: Ms | None
     steps: list[Step]
     effects: list[Effect]
     changes: list[Change]
     findings: list[str]
-    nodes: list[int]
-    shards: list[int]
-    sides: list[list[int]]
+    nodes: list[U32]
+    shards: list[U32]
+    sides: list[list[U32]]
     omitted: dict[str, int]
     part_of: str | None
     impact: Impact | None
@@ -189,7 +190,8 @@ class Incident(TypedDict):
     archived: bool
     acknowledgement: Acknowledgement | None
     actions: list[Action]
-    worsened_ms: int | None
+    # A daemon of 3.1.0 does not send it.
+    worsened_ms: NotRequired[Ms | None]
 
 
 class _NodeCounts(TypedDict):
@@ -215,15 +217,6 @@ class _ShardCounts(TypedDict):
 
 RECORDING_ENDED = "the recording has ended"
 """The ``Stale.reason`` of a daemon that has replayed its ``--demo-file``. The page compares it."""
-
-
-class Stale(TypedDict):
-    """The daemon stores no new events, so what it knows about the cluster is old."""
-
-    since_ms: Annotated[Ms, "when this began; nothing is known about later times"]
-    duration_ms: Annotated[int, "for how long it has lasted"]
-    reason: Annotated[str, "why, with the solution if it is known"]
-    text: Annotated[str, "the duration and the reason as a sentence"]
 
 
 class Silence(TypedDict):
@@ -268,19 +261,40 @@ class ClusterSummary(TypedDict):
     short: str
     nodes: dict[str, int]
     shards: dict[str, int]
-    at_ms: int | None
+    at_ms: Ms | None
     stale: NotRequired[Stale | None]
     silences: NotRequired[list[Silence]]
     last_incident: NotRequired[str | None]
 
 
-class Incidents(TypedDict):
-    """The answer of ``/api/incidents``. Open incidents are first."""
+class _ArchiveCounts(TypedDict):
+    total: Annotated[int, Format.U64]
+    matching: Annotated[int, Format.U64]
 
-    stale: NotRequired[Stale]
-    summary: ClusterSummary
-    incidents: list[Incident]
-    unrecorded: NotRequired[list[Unrecorded]]
+
+class Incidents(MayBeStale, MayBeOutside, MayBeUnrecorded, MayBeIncomplete):
+    """The answer of `/api/incidents`. Open incidents are first."""
+
+    summary: Annotated[ClusterSummary, Ref("ClusterSummary")]
+    incidents: list[Annotated[Incident, Ref("Incident")]]
+    at_ms: NotRequired[Annotated[Ms, "only with `at`: that time, or the end of the log if that is earlier"]]
+    archive: NotRequired[Annotated[_ArchiveCounts, "only with `max_archived`: the incidents of the archive"]]
+
+
+class ArchivedPart(TypedDict):
+    """A part of an incident that has a file in the archive."""
+
+    part: Annotated[str, Format.PART, "the name of the part"]
+    from_ms: Annotated[Ms, "the start of its events"]
+    to_ms: Annotated[Ms, "the end of its events"]
+    page: Annotated[str, "the address of its page, relative to the live page"]
+
+
+class OneIncident(MayBeStale):
+    """One incident, and the parts of it that the archive has."""
+
+    incident: Annotated[Incident, Ref("Incident")]
+    parts: list[Annotated[ArchivedPart, Ref("ArchivedPart")]]
 
 
 class ReachabilityNode(TypedDict):

@@ -9,7 +9,8 @@ from typing import Annotated, NotRequired, TypedDict
 
 import msgspec
 
-from vizd.messages.fields import Ms
+from vizd.messages.fields import Format, Ms, Ref
+from vizd.messages.limits import MayBeIncomplete, MayBeStale
 
 __all__ = [
     "FAILED",
@@ -19,6 +20,7 @@ __all__ = [
     "SENT",
     "Account",
     "Notification",
+    "Notifications",
     "is_below_critical",
     "receiver_identity",
 ]
@@ -48,6 +50,15 @@ class Notification(TypedDict):
     failed_ms: NotRequired[Annotated[Ms, "only if a retry has sent it: when it first failed"]]
     part_of: NotRequired[Annotated[str, "only if it differs, as after a merge: the id in `/api/incidents`"]]
     is_below_critical: NotRequired[Annotated[bool, "only if true: the title has the severity `warning` or `info`"]]
+
+
+class Notifications(MayBeStale, MayBeIncomplete):
+    """The notifications that were sent, have failed, or were held back."""
+
+    notifications: list[Annotated[Notification, Ref("Notification")]]
+    not_recorded: NotRequired[Annotated[list[str], "the incidents without a complete record"]]
+    omitted: NotRequired[Annotated[int, Format.U64, "the number of items that a limit has removed"]]
+    remark: NotRequired[Annotated[str, "says why items are missing, or why there are none"]]
 
 
 def receiver_identity(item: Notification) -> str:

@@ -5,9 +5,9 @@
 
 from typing import Annotated, NotRequired, TypedDict
 
-from vizd.messages.availability import Unrecorded
-from vizd.messages.fields import CheckedU32, Ms
-from vizd.messages.incidents import Advice, Silence, Stale
+from vizd.messages.fields import U32, Ms
+from vizd.messages.incidents import Advice, Silence
+from vizd.messages.limits import Stale, Unrecorded
 
 __all__ = ["ANSWERS", "NodeStopAnswer", "OkToStop", "OpenShards", "Spares", "StopAnswer"]
 
@@ -20,7 +20,7 @@ class StopAnswer(TypedDict):
 
     answer: Annotated[str, ANSWERS]
     reason: Annotated[str, "one sentence"]
-    shards: Annotated[list[CheckedU32], "the shards that are in the way, in order"]
+    shards: Annotated[list[U32], "the shards that are in the way, in order"]
     advice: Annotated[list[Advice], "what to do, the most urgent first"]
     can_become_yes: Annotated[bool, "`false`: it would be `no` even if all replicas worked"]
     leads: NotRequired[Annotated[int, "only with `yes`: how many shards these nodes lead; each needs an election"]]
@@ -33,7 +33,7 @@ class StopAnswer(TypedDict):
 class NodeStopAnswer(StopAnswer):
     """Whether one member may be stopped alone."""
 
-    node: Annotated[CheckedU32, "its number"]
+    node: Annotated[U32, "its number"]
     label: Annotated[str, "its short name in sentences"]
 
 
@@ -47,11 +47,11 @@ class OkToStop(StopAnswer):
 class OpenShards(TypedDict):
     """The shards that are in use, and those that the running process of one node has open."""
 
-    node: Annotated[CheckedU32, "its number"]
+    node: Annotated[U32, "its number"]
     name: Annotated[str | None, "null if it is not known"]
     label: Annotated[str, "its short name in sentences"]
-    in_use: Annotated[list[CheckedU32], "the shards that any node has open, or had open when it went away; in order"]
-    open: Annotated[list[CheckedU32] | None, "those of this node; null if it has sent nothing since the question"]
+    in_use: Annotated[list[U32], "the shards that any node has open, or had open when it went away; in order"]
+    open: Annotated[list[U32] | None, "those of this node; null if it has sent nothing since the question"]
     doubt: Annotated[str | None, "a sentence if the daemon can't tell; the lists are then empty or null"]
 
 
@@ -61,6 +61,6 @@ class Spares(TypedDict):
     stale: NotRequired[Annotated[Stale, "only while the daemon stores no new events"]]
     fewest: Annotated[int | None, "the lowest number in a shard; null if no replica is known"]
     of: Annotated[int | None, "the number of replicas that this shard should have"]
-    no_spare: Annotated[list[CheckedU32], "the shards that take writes, lack a replica, and need all that are left"]
-    by_partition: Annotated[list[CheckedU32], "those of them that would have a spare replica without the partition"]
+    no_spare: Annotated[list[U32], "the shards that take writes, lack a replica, and need all that are left"]
+    by_partition: Annotated[list[U32], "those of them that would have a spare replica without the partition"]
     unrecorded: NotRequired[Annotated[list[Unrecorded], "only if the daemon has no record of the time `at`"]]

@@ -7,9 +7,9 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
-from vizd.messages.availability import Unrecorded
-from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText, sent_fields
+from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText, Ref, sent_fields
 from vizd.messages.incidents import IncidentUpdate, Summary
+from vizd.messages.limits import Unrecorded
 
 __all__ = [
     "GAP_REASONS",
@@ -17,14 +17,15 @@ __all__ = [
     "Connected",
     "Error",
     "Event",
+    "Events",
     "FileInfo",
     "FindingSubject",
     "FindingUpdate",
     "FromDaemon",
     "Gap",
     "HistoryEnd",
-    "Loss",
     "LogStall",
+    "Loss",
     "Pong",
     "PositionAt",
     "Windows",
@@ -32,6 +33,8 @@ __all__ = [
 
 Event = dict[str, Any]
 """One event. ``docs/reference/events.md`` has the fields of each type."""
+Events = Annotated[list[Any], list[Annotated[Event, Ref("Event")]]]
+"""The events in an HTTP answer. A client does not check them, to save time."""
 GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
 """The values of ``Gap.reason`` in a live stream. ``docs/reference/websocket.md``, "Gaps", explains them."""
 _HISTORY_GAP_REASONS = ("pending",)
@@ -77,9 +80,9 @@ class Windows(msgspec.Struct, frozen=True, kw_only=True):
 
     window_start: Annotated[Ms, "the start of the first window"]
     window_end: Annotated[Ms, "the end of the last window"]
-    events: list[Annotated[Event, Format.EVENT]]
+    events: list[Annotated[Event, Ref("Event")]]
     summary: Annotated[
-        dict[str, int], Format.COUNTS, "the number of events of each type; with a budget, also of those not sent"
+        dict[str, int], Ref("Summary"), "the number of events of each type; with a budget, also of those not sent"
     ]
 
 
@@ -89,7 +92,7 @@ class Batch(_Message, tag="batch", frozen=True, kw_only=True):
     The daemon joins this message from events that are already encoded, in ``vizd/stream/encoding.py``.
     """
 
-    data: Annotated[Windows, Format.WINDOWS]
+    data: Annotated[Windows, Ref("Batch")]
     position: Annotated[PositionText | None, IF_SET, "where a later connection can continue after this batch"] = None
     snapshot: Annotated[bool, IF_SET, "the newest event of each key, as of window_end"] = False
     history: _InHistory = False

@@ -5,9 +5,8 @@ that its operator should know of, but it still answers ``/health`` with 200. Suc
 daemon would still notice an outage, and otherwise an *impairment*.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from vizd import __version__
 from vizd.coalescer import Coalescer
@@ -17,53 +16,20 @@ from vizd.diagnosis.findings.rules.publisher_streams import DaemonLate
 from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.interfaces import ILog, Stall, as_stalling
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.registry import Registry, Stream, Totals
+from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
+from vizd.messages.daemon import Health, Ready, Stats
 from vizd.monitoring.log_time import LogTimeCheck
-from vizd.schema.daemon_stats import STATS, read_fields
-from vizd.stream.traffic import Traffic
+from vizd.monitoring.stats import StatsSource, read_stats
 from vizd.util.certificate_expiry import Expiry
 from vizd.util.time_units import duration_text
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 
-__all__ = ["DaemonStatus", "StatsSource"]
+__all__ = ["DaemonStatus"]
 
 MAX_LATE_S = 5.0
 """A daemon is unhealthy if its tick, the timer that moves received events into the log, is later than this."""
-
-
-@dataclass(frozen=True, slots=True)
-class StatsSource:
-    """What the values of ``/api/stats`` are read from.
-
-    :ivar traffic: what was sent to all clients since the start.
-    :ivar tick_late_s: how long the next tick is overdue; 0 or less if it is not.
-    :ivar grpc_hosts: the addresses on which the gRPC port is open.
-    :ivar inbox: the received events that wait for the next tick.
-    :ivar totals: the counts of the events of all nodes since the start.
-    :ivar streams: the open streams of nodes, copied in one step, because another thread changes them.
-    :ivar simulated_nodes: the members that are simulated, also those that are down.
-    :ivar refusals: the number of refused requests, by error code.
-    """
-
-    uptime_ms: int
-    log: ILog
-    clients: Clients
-    traffic: Traffic
-    tick_late_s: float
-    tick_failures: int
-    daemon_id: str
-    grpc_hosts: Sequence[str]
-    grpc_port: int
-    http_port: int
-    inbox: Inbox
-    totals: Totals
-    streams: Sequence[Stream]
-    simulated_nodes: Sequence[int]
-    refusals: Mapping[str, int]
-    archive: Archive | None
-    cluster_name: str | None
 
 
 @dataclass(slots=True)
@@ -102,7 +68,7 @@ class DaemonStatus:
     file_problems: Callable[[], Sequence[str]] = tuple
     failing_receivers: Callable[[], Sequence[str]] = tuple
 
-    def health(self) -> tuple[int, dict[str, Any]]:
+    def health(self) -> tuple[int, Health]:
         """Return the HTTP status and the body of ``/health``."""
         impairments = self.impairments()
         if self.coalescer.late_s > MAX_LATE_S:
@@ -110,7 +76,7 @@ class DaemonStatus:
         warnings = self._warnings()
         if not impairments and not warnings:
             return 200, {"status": "ok", "version": __version__}
-        body = {"status": "degraded", "version": __version__, "reasons": impairments + warnings}
+        body: Health = {"status": "degraded", "version": __version__, "reasons": impairments + warnings}
         if warnings:
             body["warnings"] = warnings
         return 200, body
@@ -158,7 +124,7 @@ class DaemonStatus:
             return []
         return [f"nothing has been stored for {duration_text(round(stall.duration_s) * 1_000)}: {stall.reason}"]
 
-    def ready(self) -> tuple[int, dict[str, Any]]:
+    def ready(self) -> tuple[int, Ready]:
         """Return the HTTP status and the body of ``/ready``."""
         reasons = []
         if self.is_draining:
@@ -172,8 +138,8 @@ class DaemonStatus:
             return 503, {"status": "not ready", "reasons": reasons}
         return 200, {"status": "ready"}
 
-    def stats(self) -> dict[str, Any]:
-        """Return the body of ``/api/stats``. ``vizd/schema/daemon_stats.py`` declares its fields."""
+    def stats(self) -> Stats:
+        """Return the body of ``/api/stats``."""
         source = StatsSource(
             uptime_ms=int((self.monotonic() - self.started_s) * 1000),
             log=self.log,
@@ -193,4 +159,4 @@ class DaemonStatus:
             archive=self.archive,
             cluster_name=self.cluster_name,
         )
-        return read_fields(STATS, source)
+        return read_stats(source)

@@ -8,11 +8,13 @@ from typing import get_args
 
 import msgspec
 
-from vizd.messages.fields import FieldType, Format, declared_fields
+from vizd.events.catalogue import TYPES
+from vizd.messages.fields import FieldType, Format, Ref, declared_fields
 from vizd.messages.websocket import FromDaemon
 from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
+    MAX_U64,
     MS,
     NUMBER,
     POSITION,
@@ -28,9 +30,11 @@ from vizd.schema.schema import (
     string_enum,
     with_description,
 )
+from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
+from vizd.state.timeline.node import LIVENESS
 from vizd.stream.requests import ClientMessage
 
-__all__ = ["FORMATS", "SERVER_MESSAGES", "client_schemas", "schema_of", "summary_of"]
+__all__ = ["FORMATS", "SERVER_MESSAGES", "client_schemas", "named_schemas", "schema_of", "summary_of"]
 
 SERVER_MESSAGES: dict[str, type[msgspec.Struct]] = {
     declaration.__struct_config__.tag: declaration for declaration in get_args(FromDaemon)
@@ -46,10 +50,15 @@ FORMATS: dict[Format, Schema] = {
     Format.POSITION: POSITION,
     Format.FINDING_ID: STRING | {"maxLength": 128},
     Format.INCIDENT_ID: STRING | {"pattern": "^[A-Za-z0-9_.-]{1,128}$"},
-    Format.EVENT: ref("Event"),
-    # These two schemas are parts of a ``batch`` message: its ``summary`` and its ``data``. They are not messages.
-    Format.COUNTS: ref("Summary"),
-    Format.WINDOWS: ref("Batch"),
+    Format.SIGNED: integer(minimum=-MAX_U64),
+    Format.PORT: integer(maximum=65535),
+    Format.EVENT_TYPE: string_enum([event_type.name for event_type in TYPES]),
+    Format.COUNTS_BY_TYPE: object_with(
+        {each.count_name: with_description(array(nullable(COUNT)), f"`{each.name}` events") for each in TYPES}
+    ),
+    Format.STATUS: {"oneOf": [ref("NodeStatus"), ref("ShardStatus")]},
+    Format.LIVENESS: string_enum((*LIVENESS, "connected", "unknown")),
+    Format.COVERAGE: string_enum((COMPLETE, LOSSY, DISCONNECTED)),
 }
 """The schemas of formats. A declaration gives a field a format if its Python type says too little."""
 _Formats = dict[Format, Schema]
@@ -62,7 +71,8 @@ def schema_of(
     """Return the schema of a ``Struct`` or a ``TypedDict``. The field ``type`` of a message is not included.
 
     :param with_optional: false leaves out the optional fields.
-    :param formats: a declaration with a rule or a severity needs ``ALL_FORMATS`` of ``vizd.schema.shared``.
+    :param formats: a declaration with a value of the diagnosis, such as a rule, needs ``ALL_FORMATS`` of
+        ``vizd.schema.shared``.
     """
     required = {}
     optional = {}
@@ -72,6 +82,11 @@ def schema_of(
         elif with_optional:
             optional[name] = _field_schema(field, formats)
     return object_with(required, optional, description)
+
+
+def named_schemas(*declarations: type, formats: _Formats = FORMATS) -> dict[str, Schema]:
+    """Return the schemas of declarations by the names of their classes, for ``Operation.schemas``."""
+    return {each.__name__: schema_of(each, summary_of(each), formats=formats) for each in declarations}
 
 
 def summary_of(declaration: type) -> str:
@@ -92,6 +107,8 @@ def _field_schema(field: FieldType, formats: _Formats) -> Schema:
 
 def _value_schema(field: FieldType, formats: _Formats) -> Schema:
     """Return the schema of a field's value, without null and without a description."""
+    if isinstance(field.format, Ref):
+        return ref(field.format.name)
     if field.format:
         return formats[field.format]
     if field.choices:

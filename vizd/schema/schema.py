@@ -14,7 +14,6 @@ __all__ = [
     "NUMBER",
     "POSITION",
     "STRING",
-    "TRUNCATED",
     "U32",
     "Schema",
     "array",
@@ -24,7 +23,6 @@ __all__ = [
     "object_with",
     "ref",
     "string_enum",
-    "timestamp",
     "with_description",
 ]
 
@@ -52,8 +50,6 @@ POSITION: Schema = {
     "pattern": "^[A-Za-z0-9._~-]{1,64}$",
     "description": "a position in the log; clients do not interpret it",
 }
-TRUNCATED = {"truncated": BOOLEAN | {"description": "true: there was more data than the daemon keeps"}}
-"""An optional property of several answers."""
 
 
 def ref(name: str) -> Schema:
@@ -69,11 +65,6 @@ def array(items: Schema) -> Schema:
 def map_of(values: Schema) -> Schema:
     """Return the schema of an object that has any keys, and values of one schema."""
     return {"type": "object", "additionalProperties": values}
-
-
-def timestamp(meaning: str) -> Schema:
-    """Return the schema of a time. Its description is ``meaning``, followed by the unit."""
-    return with_description(MS, f"{meaning}, in {MS['description']}")
 
 
 def nullable(schema: Schema) -> Schema:

@@ -27,6 +27,7 @@ from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.window import Window
 from vizd.events.facet import kind_table
 from vizd.events.json_layout import ts_of
+from vizd.messages import timeline as declared
 from vizd.state.codec import KeyframeCodec
 from vizd.state.node_clock import NodeClock
 from vizd.state.received_counts import ReceivedCounts
@@ -182,7 +183,7 @@ class NodeCoverage:
             late=self.late.before(at_ms),
         )
 
-    def describe(self, from_ms: int, to_ms: int) -> dict[str, Any]:
+    def describe(self, from_ms: int, to_ms: int) -> declared.NodeCoverage:
         """Return the node's item of ``/api/coverage`` for the range [from_ms, to_ms).
 
         ``received`` counts whole slots of ``ReceivedCounts``, also at the ends of the range. ``lost`` consists of whole
@@ -532,7 +533,7 @@ class Coverage:
                 connections.append(span is None or last_ms < span.from_ms)
         return connections
 
-    def describe_nodes(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[dict[str, Any]]:
+    def describe_nodes(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[declared.NodeCoverage]:
         """Yield the nodes of ``/api/coverage`` that had been seen before ``to_ms``, in the order of their numbers.
 
         :param from_ms: default and minimum: ``oldest_ms``.

@@ -24,11 +24,9 @@ from vizd.eventlog.window import Position
 from vizd.events.selection import IdSelection
 from vizd.folds import Folds, Settings
 from vizd.incident_file.stored import StoredFolds
-from vizd.messages.availability import Unrecorded
-from vizd.messages.incidents import Stale
+from vizd.messages.daemon import Health, Ready, Stats
+from vizd.messages.limits import Unrecorded
 from vizd.messages.websocket import Loss
-from vizd.schema.messages import schema_of
-from vizd.schema.schema import TRUNCATED, timestamp
 from vizd.state.coverage import Coverage
 from vizd.state.silences import Silences
 from vizd.state.timeline.fold import Timeline
@@ -36,14 +34,10 @@ from vizd.stream.history import log_from_ms
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
 
-__all__ = ["INCOMPLETE", "STALE", "DaemonParts", "TimeRange", "incomplete_fields"]
+__all__ = ["DaemonParts", "TimeRange", "incomplete_fields"]
 
 TimeRange = tuple[int | None, int | None]
 """A start and an end; ``None`` leaves it open."""
-STALE = {"stale": schema_of(Stale, "only while the daemon stores no new events")}
-"""The schema of ``DaemonParts.stale_field``, for each answer that is made from the folds."""
-INCOMPLETE = TRUNCATED | {"complete_from_ms": timestamp("only with `truncated`: data before this time is missing")}
-"""The schema of ``incomplete_fields``."""
 
 
 def incomplete_fields(from_ms: int, complete_from_ms: int) -> dict[str, Any]:
@@ -90,9 +84,9 @@ class DaemonParts(StreamParts):
     availability: Availability
     present: Present
     ask_about_stops: Callable[[Callable[[StopAnswers], None]], None]
-    health: Callable[[], tuple[int, dict[str, Any]]]
-    ready: Callable[[], tuple[int, dict[str, Any]]]
-    stats: Callable[[], dict[str, Any]]
+    health: Callable[[], tuple[int, Health]]
+    ready: Callable[[], tuple[int, Ready]]
+    stats: Callable[[], Stats]
     metrics: Callable[[bool], tuple[str, bytes]]
     settings: Settings
     past_folds: Callable[[Position, tuple[int, int]], Folds]

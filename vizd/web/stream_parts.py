@@ -8,10 +8,7 @@ from typing import Any
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.open_range import OpenRange
 from vizd.events.selection import IdSelection
-from vizd.messages.availability import Unrecorded
 from vizd.messages.websocket import FileInfo
-from vizd.schema.messages import schema_of, summary_of
-from vizd.schema.schema import MS, array, nullable, object_with
 from vizd.state.newest.projection import Projection
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
@@ -26,17 +23,7 @@ from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
 
-__all__ = ["OUTSIDE", "UNRECORDED", "StreamParts", "create_stream_parts"]
-
-OUTSIDE = {
-    "outside": object_with(
-        {"from_ms": nullable(MS), "to_ms": nullable(MS), "stored_from_ms": MS, "stored_to_ms": MS},
-        description="only if the range lies wholly outside the log: the range as it was read, and that of the log",
-    )
-}
-"""The schema of ``StreamParts.outside_field``, for each answer about a time range."""
-UNRECORDED = {"unrecorded": array(schema_of(Unrecorded, summary_of(Unrecorded)))}
-"""The schema of the field that lists the times of a request about which the daemon knows nothing."""
+__all__ = ["StreamParts", "create_stream_parts"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -12,6 +12,8 @@ from websockets.exceptions import ConnectionClosed
 from websockets.http11 import Request, Response
 from websockets.sync.server import ServerConnection, serve
 
+from tests.support.web.whole_answers import whole_answer
+
 Answer = int | bytes | dict[str, Any] | list[dict[str, Any]] | Callable[[str], "Answer"]
 """An error status, a body, a JSON object, lines of JSON, or a function that makes one of them from a target."""
 Step = str | list[str] | dict[str, Any] | Callable[[ServerConnection], object]
@@ -28,7 +30,8 @@ class ScriptedDaemon:
         """
         :param connections: the steps of each WebSocket connection. After them, it stays open. Further connections are
             refused with status 401.
-        :param answers: those of ``/api/NAME``, in order. The last one is repeated.
+        :param answers: those of ``/api/NAME``, in order. The last one is repeated. An object gets the required fields
+            that it lacks, and a body is sent as it is.
         """
         self.targets: list[str] = []
         self._connections = list(connections)
@@ -44,15 +47,16 @@ class ScriptedDaemon:
         self.targets.append(request.path)
         if request.path.startswith("/ws/"):
             return None if self._connections else connection.respond(401, "")
-        answers = self._answers.get(request.path.partition("?")[0].rpartition("/")[2], [404])
+        path, _, _ = request.path.partition("?")
+        answers = self._answers.get(path.rpartition("/")[2], [404])
         answer = answers.pop(0) if len(answers) > 1 else answers[0]
         if callable(answer):
             answer = answer(request.path)
         if isinstance(answer, int):
             return connection.respond(answer, "")
         if not isinstance(answer, bytes):
-            answer = "".join(f"{json.dumps(each)}\n" for each in (answer if isinstance(answer, list) else [answer]))
-            answer = answer.encode()
+            items = answer if isinstance(answer, list) else [answer]
+            answer = "".join(f"{json.dumps(whole_answer(path, item))}\n" for item in items).encode()
         return Response(200, "OK", Headers({"Content-Length": str(len(answer)), "Connection": "close"}), answer)
 
     def _run_steps(self, connection: ServerConnection) -> None:

@@ -1,7 +1,6 @@
 """The command ``availability``, which prints for how long all shards took writes."""
 
-from collections.abc import Mapping
-from typing import Any
+from typing import Final
 
 import click
 
@@ -11,12 +10,13 @@ from vizd.cli.output import Output, print_start_of_csv
 from vizd.cli.running import run_to_end
 from vizd.cli.times import DATE, TIME_TYPE, Time, with_span
 from vizd.client.timestamps import time_text
+from vizd.messages.availability import Availability, Times
 from vizd.util.time_units import DAY_MS, two_units_text
 
 __all__ = ["availability"]
 
 _COLUMNS = ("day (UTC)", "share", "with writes", "no writes", "at risk", "not known")
-_DURATION_FIELDS = ("with_writes_ms", "no_writes_ms", "at_risk_ms", "not_known_ms")
+_DURATION_FIELDS: Final = ("with_writes_ms", "no_writes_ms", "at_risk_ms", "not_known_ms")
 """The fields of the answer that fill the last four columns."""
 
 
@@ -57,7 +57,7 @@ async def _print_availability(options: CommonOptions, start: Time | None, end: T
         output.print_message(f"{left_out} is left out. To include it, use --to {next_day}.")
 
 
-def _print_days(output: Output, answer: Mapping[str, Any]) -> None:
+def _print_days(output: Output, answer: Availability) -> None:
     rows = []
     for day in answer["days"]:
         date = time_text(day["from_ms"])[DATE]
@@ -67,13 +67,13 @@ def _print_days(output: Output, answer: Mapping[str, Any]) -> None:
     output.print_message(_total_text(answer["total"]))
 
 
-def _row(name: str, times: Mapping[str, Any]) -> list[str]:
+def _row(name: str, times: Times) -> list[str]:
     """Return the cells of ``_COLUMNS`` for a day, or for the total."""
     durations = [_duration_cell(times[field]) for field in _DURATION_FIELDS]
     return [name, _share_text(times["share"]), *durations]
 
 
-def _total_text(total: Mapping[str, Any]) -> str:
+def _total_text(total: Times) -> str:
     if total["share"] is None:
         text = "The daemon could judge no time"
     else:

@@ -3,8 +3,8 @@
 Unlike ``incidents``, it does not group the problems that belong together.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
+from typing import cast
 
 import click
 import msgspec
@@ -18,6 +18,8 @@ from vizd.cli.running import run_to_end
 from vizd.client.messages import Connected, Disconnected, FindingUpdate
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import time_text
+from vizd.messages.findings import Finding
+from vizd.messages.limits import MayBeUnrecorded
 from vizd.util.time_units import two_units_text
 
 __all__ = ["findings"]
@@ -66,37 +68,40 @@ async def _follow_findings(options: CommonOptions, output: Output) -> None:
             async for message in stream:
                 match message:
                     case FindingUpdate():
-                        followed.receive(_as_problem(msgspec.structs.asdict(message)))
+                        followed.receive(_as_problem(cast(Finding, msgspec.structs.asdict(message))))
                     case Connected():
                         await followed.connected(message)
                     case Disconnected():
                         followed.disconnected(message)
 
 
-def _as_problem(finding: Mapping[str, Any]) -> Problem:
+def _as_problem(finding: Finding) -> Problem[Finding]:
     to_ms = None if finding["open"] else finding["last_ms"]
     return Problem(finding["id"], finding["first_ms"], to_ms, finding)
 
 
-class _FollowedFindings(FollowedProblems):
+class _FollowedFindings(FollowedProblems[Finding]):
     NOUN = "findings"
 
-    def print_version(self, problem: Problem, previous: Problem | None) -> None:
+    def print_version(self, problem: Problem[Finding], previous: Problem[Finding] | None) -> None:
         """Print each version once, although each new connection sends the open findings again."""
         if problem != previous:
             _print_finding(self._output, problem.fields)
 
-    def print_unknown_end(self, problem: Problem, seen_ms: int) -> None:
-        _print_finding(self._output, {**problem.fields, "open": False, "last_ms": seen_ms, "end_unknown": True})
+    def print_unknown_end(self, problem: Problem[Finding], seen_ms: int) -> None:
+        finding = {**problem.fields, "open": False, "last_ms": seen_ms, "end_unknown": True}
+        _print_finding(self._output, cast(Finding, finding))
 
-    async def request_problems(self, from_ms: int, open_ids: Iterable[str]) -> tuple[list[Problem], Mapping[str, Any]]:
+    async def request_problems(
+        self, from_ms: int, open_ids: Iterable[str]
+    ) -> tuple[list[Problem[Finding]], MayBeUnrecorded]:
         answer = await self._api.insight()
         # Like the findings, the coverage reaches back as far as the log. Only it takes a range.
         coverage = await self._api.coverage(from_ms=from_ms)
         return [_as_problem(finding) for finding in answer["findings"]], coverage
 
 
-def _print_finding(output: Output, finding: Mapping[str, Any]) -> None:
+def _print_finding(output: Output, finding: Finding) -> None:
     if output.is_json:
         output.print_json(finding)
     else:
@@ -104,7 +109,7 @@ def _print_finding(output: Output, finding: Mapping[str, Any]) -> None:
         output.print_finding(line, finding["severity"], is_open=finding["open"])
 
 
-def _finding_line(finding: Mapping[str, Any], now_ms: int) -> str:
+def _finding_line(finding: Finding, now_ms: int) -> str:
     """Return the severity, the sentence, and in brackets the rule and the times of a finding."""
     severity = finding["severity"].ljust(SEVERITY_WIDTH)
     caveat = "" if finding["conclusive"] else " (some events are missing)"

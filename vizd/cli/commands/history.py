@@ -14,7 +14,7 @@ import click
 
 from vizd.cli.commands.tail import print_stream
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
-from vizd.cli.last_events import LAST_TYPE, HistoryItem, newest_items
+from vizd.cli.last_events import LAST_TYPE, newest_items
 from vizd.cli.lookup import daemon_now_ms, load_node_names, resolve_span
 from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
@@ -26,6 +26,7 @@ from vizd.cli.text import quantity_text
 from vizd.cli.times import Time, with_span, with_span_options
 from vizd.client.api import Api
 from vizd.client.subscription import Subscription
+from vizd.messages.history import HistoryItem, Totals
 
 __all__ = ["history"]
 
@@ -106,7 +107,7 @@ async def _print_past(
 
 async def _print_items(
     output: Output, api: Api, items: AsyncGenerator[HistoryItem], from_ms: int | None, to_ms: int | None
-) -> HistoryItem:
+) -> Totals:
     """Print the batches and gaps of a history, and return its totals.
 
     There is a progress bar only if the events go to a file. In a terminal, the events themselves show the progress.
@@ -117,7 +118,6 @@ async def _print_items(
     if has_bar and not bar_end_ms:
         bar_end_ms = await daemon_now_ms(api)
     bar_start_ms = from_ms
-    totals: HistoryItem = {}
     output.print_csv_header()
     with progress_bar(has_bar) as update_progress:
         async for item in items:
@@ -137,7 +137,7 @@ def _is_output_a_file() -> bool:
     return stat.S_ISREG(os.fstat(STDOUT_FD).st_mode)
 
 
-def _print_totals(output: Output, totals: HistoryItem, from_ms: int | None, to_ms: int | None) -> None:
+def _print_totals(output: Output, totals: Totals, from_ms: int | None, to_ms: int | None) -> None:
     """Print the last item of a history, with the time range that was requested."""
     if output.is_json:
         output.print_json(totals)

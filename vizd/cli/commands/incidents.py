@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from http import HTTPStatus
 from typing import Any, cast
 
@@ -24,6 +24,7 @@ from vizd.client.errors import DaemonError
 from vizd.client.incidents import ClusterSummary, Incident
 from vizd.client.messages import Connected, Disconnected, IncidentUpdate, Summary
 from vizd.client.subscription import Subscription
+from vizd.messages.limits import MayBeUnrecorded
 
 __all__ = ["incidents"]
 
@@ -161,7 +162,7 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                     case Connected():
                         await followed.connected(message)
                     case IncidentUpdate():
-                        followed.receive(_as_problem(msgspec.structs.asdict(message)))
+                        followed.receive(_as_problem(cast(Incident, msgspec.structs.asdict(message))))
                     case Summary(stale=stale):
                         if stale and not was_stale:
                             output.print_stale_warning(stale)
@@ -172,27 +173,29 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                         followed.disconnected(message)
 
 
-def _as_problem(incident: Mapping[str, Any]) -> Problem:
+def _as_problem(incident: Incident) -> Problem[Incident]:
     id_in_log = _START_IN_NAME.sub("", incident["id"])
     to_ms = None if incident["open"] else incident["to_ms"] or incident["from_ms"]
     return Problem(id_in_log, incident["from_ms"], to_ms, incident)
 
 
-class _FollowedIncidents(FollowedProblems):
+class _FollowedIncidents(FollowedProblems[Incident]):
     NOUN = "incidents"
 
-    def print_version(self, problem: Problem, previous: Problem | None) -> None:
+    def print_version(self, problem: Problem[Incident], previous: Problem[Incident] | None) -> None:
         """Print the new lines of a version. As JSON, each version is printed as a whole."""
-        incident = cast(Incident, problem.fields)
-        new_lines = new_detail_lines(incident, cast(Incident, previous.fields) if previous else None)
+        incident = problem.fields
+        new_lines = new_detail_lines(incident, previous.fields if previous else None)
         if self._output.is_json or new_lines is not None:
             _print_incident(self._output, incident, new_lines or [])
 
-    def print_unknown_end(self, problem: Problem, seen_ms: int) -> None:
+    def print_unknown_end(self, problem: Problem[Incident], seen_ms: int) -> None:
         incident = {**problem.fields, "open": False, "to_ms": seen_ms, "effects": [], "end_unknown": True}
         _print_incident(self._output, cast(Incident, incident), details=[])
 
-    async def request_problems(self, from_ms: int, open_ids: Iterable[str]) -> tuple[list[Problem], Mapping[str, Any]]:
+    async def request_problems(
+        self, from_ms: int, open_ids: Iterable[str]
+    ) -> tuple[list[Problem[Incident]], MayBeUnrecorded]:
         answer = await self._api.incidents(from_ms=from_ms)
         problems = [_as_problem(incident) for incident in answer["incidents"]]
         # The list leaves out an incident that was merged into another one.

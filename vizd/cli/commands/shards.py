@@ -6,8 +6,7 @@ two leaders.
 
 import shutil
 import sys
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
 
 import click
 
@@ -15,11 +14,12 @@ from vizd.cli.lookup import read_state_without_events, resolve_at
 from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable, measured_spans_text, shard_problems
+from vizd.cli.shard_text import SHARD_COLUMNS, Row, ShardTable, measured_spans_text, shard_problems
 from vizd.cli.table_text import state_word, watched_note
 from vizd.cli.text import quantity_text
 from vizd.cli.times import TIME_TYPE, Time
 from vizd.client.incidents import Incident
+from vizd.messages.statuses import NodeStatus
 
 __all__ = ["shards"]
 
@@ -69,7 +69,7 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
         output.print_message(watched_note(options.url))
 
 
-def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]) -> ShardTable:
+def _new_table(nodes: Iterable[NodeStatus], incidents: Iterable[Incident]) -> ShardTable:
     """Return a table that knows the labels and states of these nodes, and the problems in these incidents."""
     labels = {}
     states = {}
@@ -83,7 +83,7 @@ def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]
     return ShardTable(labels=labels, states=states, problems=shard_problems(incidents), names=names)
 
 
-def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_column: str) -> None:
+def _print_table(table: ShardTable, rows: Sequence[Row], sorted_column: str) -> None:
     # A file or a pipe has no width, so it gets all columns.
     width = shutil.get_terminal_size().columns if sys.stdout.isatty() else sys.maxsize
     heading, *lines = table.lines(rows, width, kept_column=sorted_column)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
+from typing import cast
 
 import click
 
@@ -185,7 +186,8 @@ def _begin_by_grpc(options: CommonOptions, access: OperatorAccess, request: _Req
     if options.is_json:
         Output(is_json=True).print_json(fields)
     else:
-        print_line(silence_text(fields))
+        # A silence that is made through the gRPC port has no owner, and the answer has no id.
+        print_line(silence_text(cast(Silence, {**fields, "by": None})))
 
 
 # Ending.

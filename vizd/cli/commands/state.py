@@ -17,6 +17,7 @@ from vizd.cli.running import run_to_end
 from vizd.cli.shard_text import shard_text
 from vizd.cli.times import TIME_TYPE, Time
 from vizd.client.timestamps import time_text
+from vizd.messages.statuses import State, Status
 from vizd.util.name_order import name_order
 
 __all__ = ["state"]
@@ -68,9 +69,9 @@ async def _print_state(options: CommonOptions, at: Time | None, filter_options: 
     output.warn_if_unrecorded(answer)
     if output.is_json:
         # Each event gets a line, and the rest of the answer follows in the last one.
-        for event in answer.pop("events"):
+        for event in answer["events"]:
             output.print_json(event)
-        output.print_json(answer)
+        output.print_json({name: value for name, value in answer.items() if name != "events"})
     else:
         output.print_table(_COLUMNS, _rows(output, answer, is_filtered=not filter_options.is_empty))
         _print_notes(output, answer)
@@ -78,7 +79,7 @@ async def _print_state(options: CommonOptions, at: Time | None, filter_options: 
             output.print_next_steps(options.url)
 
 
-def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[_Row]:
+def _rows(output: Output, answer: State, is_filtered: bool) -> list[_Row]:
     """Return the rows of the table.
 
     An event only shows what one node has reported. So if the daemon has a verdict about the same subject, the verdict
@@ -103,22 +104,22 @@ def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[
     )
 
 
-def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Subject, _Row]:
+def _verdict_rows(answer: State, name_of: NameOf) -> dict[_Subject, _Row]:
     """Return a row for each node, and for each shard that may take no writes."""
     rows = {}
     for status in answer["nodes"]:
         verdict = status["verdict"]
         node = status["node"]
         rows[_Subject("Swim", node)] = _Row("Swim", subject=name_of(node), text=verdict, since=_since(status))
-    for status in answer["shards"]:
-        problem = shard_text(status, name_of)
+    for shard in answer["shards"]:
+        problem = shard_text(shard, name_of)
         if problem:
-            shard = status["shard"]
-            rows[_Subject("Raft", shard)] = _Row("Raft", subject=f"s{shard}", text=problem, since=_since(status))
+            number = shard["shard"]
+            rows[_Subject("Raft", number)] = _Row("Raft", subject=f"s{number}", text=problem, since=_since(shard))
     return rows
 
 
-def _since(status: Mapping[str, Any]) -> str:
+def _since(status: Status) -> str:
     """Return when a status has last changed."""
     return time_text(status["changed_ms"])
 
@@ -139,7 +140,7 @@ def _event_row(event: Mapping[str, Any], name_of: NameOf) -> _Row:
     )
 
 
-def _print_notes(output: Output, answer: Mapping[str, Any]) -> None:
+def _print_notes(output: Output, answer: State) -> None:
     """Print the time of the state, and why it may be outdated or incomplete."""
     output.print_message(f"{len(answer['events']):,} keys as of {time_text(answer['at'])}")
     if answer["unknown"]:

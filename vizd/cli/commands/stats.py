@@ -1,20 +1,20 @@
 """The command ``stats``, which prints ``/api/stats``: the counters of the daemon itself, and those of each node."""
 
-from collections.abc import Mapping
-from typing import Any
+from typing import Final
 
 import click
 
 from vizd.cli.options import CommonOptions, with_reading_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
+from vizd.messages.daemon import Stats, StatsPublisher
 from vizd.util.name_order import name_order
 from vizd.util.time_units import two_units_text
 
 __all__ = ["stats"]
 
 _MIB = 1024 * 1024
-_INGEST_PROBLEMS = ("lost", "duplicates", "invalid", "unknown")
+_INGEST_PROBLEMS: Final = ("lost", "duplicates", "invalid", "unknown")
 """The counters of events that were not stored. Their names in the answer are also the words that are printed."""
 _DAEMON_COLUMNS = ("", "")
 """The table about the daemon has a name and a value in each row, and needs no headings."""
@@ -44,7 +44,7 @@ async def _print_stats(options: CommonOptions) -> None:
         output.print_next_steps(options.url)
 
 
-def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
+def _daemon_rows(answer: Stats) -> list[tuple[str, str]]:
     """Return the name and the value of each row about the daemon. The fields ``buffer_*`` describe its log."""
     problems = ", ".join(f"{answer['ingest'][name]:,} {name}" for name in _INGEST_PROBLEMS)
     content = f"{answer['buffer_events']:,} events in {answer['buffer_size']:,} windows"
@@ -61,7 +61,7 @@ def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
     ]
 
 
-def _publisher_row(publisher: Mapping[str, Any]) -> list[str]:
+def _publisher_row(publisher: StatsPublisher) -> list[str]:
     """Return the cells of ``_PUBLISHER_COLUMNS`` for one node. Its field ``received`` counts the stored events."""
     stream = "connected" if publisher["connected"] else "disconnected"
     skew = "-" if publisher["skew_ms"] is None else f"{publisher['skew_ms']:,} ms"

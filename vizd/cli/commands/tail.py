@@ -28,14 +28,13 @@ from vizd.client.errors import DaemonError
 from vizd.client.messages import Batch, Connected, Disconnected, Error, Event, Gap, LogStall, PositionAt
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
+from vizd.messages import history
 
 __all__ = ["print_stream", "tail"]
 
 NAMES_INTERVAL_S = 5.0
 """Node names that are older are requested again before an event is printed, because a node can be renamed. An unknown
 node causes a request at once, but at most one in this time. Until then, it is shown by its number."""
-_GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
-"""The fields of a gap in ``/api/history``. A gap of the live stream is printed with the same fields."""
 _STALL_TEXT = "the daemon cannot store events now; new events are shown when they are stored"
 _SKIPPING_REASONS = ("restart", "slow")
 """After a gap with one of these reasons, the stream skips windows that the log may have."""
@@ -209,13 +208,19 @@ class _StreamPrinter:
 
     def _print_restart_gap(self, restart: Restart) -> None:
         """Print the gap between two logs, whose numbers of windows and events are not known."""
-        times = {"from_ms": restart.gap_from_ms, "to_ms": restart.gap_to_ms}
-        self._output.print_gap({**times, "windows": None, "events": None, "reason": "restart"})
+        gap = history.Gap(
+            from_ms=restart.gap_from_ms, to_ms=restart.gap_to_ms, windows=None, events=None, reason="restart"
+        )
+        self._output.print_gap(gap)
 
     def _print_gap(self, gap: Gap) -> None:
         skips_stored_events = gap.reason in _SKIPPING_REASONS and not self._fills_restarts
         remark = "; vizctl history may have these events" if skips_stored_events else ""
-        self._output.print_gap({name: getattr(gap, name) for name in _GAP_FIELDS}, remark)
+        # It is printed with the fields of a gap in a history.
+        fields = history.Gap(
+            from_ms=gap.from_ms, to_ms=gap.to_ms, windows=gap.windows, events=gap.events, reason=gap.reason
+        )
+        self._output.print_gap(fields, remark)
 
     async def _print_batch(self, batch: Batch, last_events: LastEvents) -> None:
         await self._print_events(await last_events.new_events_of(batch))

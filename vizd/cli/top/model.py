@@ -6,18 +6,21 @@ about each node and shard, are polled from ``/api/cluster``. ``waiting`` keeps t
 
 from collections import Counter
 from collections.abc import Mapping
-from typing import Any, cast
+from typing import Any, Literal, cast
 
 import msgspec
 
 from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import is_over
 from vizd.cli.lookup import distinct_labels
-from vizd.cli.top.node_row import NodeRow, current_measures, has_young_step, steps_after
+from vizd.cli.top.node_row import NodeRow, current_measures, has_young_step, measured_arrays, steps_after
 from vizd.cli.top.rates import EventRates
-from vizd.cli.top.waiting import Status, WaitingMessages, WaitingStatuses
+from vizd.cli.top.waiting import WaitingMessages, WaitingStatuses
 from vizd.client.incidents import Incident, Silence
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Message, Summary
+from vizd.messages.statuses import Cluster, NodeStatus, Shards, ShardStatus
+from vizd.messages.storage import Storage
+from vizd.messages.timeline import Coverage, Timeline
 
 __all__ = ["Model"]
 
@@ -53,13 +56,13 @@ class Model:
     def __init__(self, *, has_stream: bool = True) -> None:
         """:param has_stream: whether a live stream will fill the model. If so, it starts as not yet connected."""
         self.nodes: dict[int, NodeRow] = {}
-        self.shards: dict[int, Status] = {}
+        self.shards: dict[int, ShardStatus] = {}
         self.change: int | None = None
         self.moves: dict[int, str] = {}
         self.summary: Summary | None = None
         self.findings: dict[str, FindingUpdate] = {}
         self.incidents: dict[str, Incident] = {}
-        self.shard_measurements: Mapping[str, Any] | None = None
+        self.shard_measurements: Shards | None = None
         self.running_compactions: Counter[int] | None = None
         self.rates = EventRates()
         self.connection_error: str | None = "connecting" if has_stream else None
@@ -196,7 +199,7 @@ class Model:
 
     # The answers of the HTTP API.
 
-    def update_coverage(self, coverage: Mapping[str, Any]) -> None:
+    def update_coverage(self, coverage: Coverage) -> None:
         """Process an answer of ``/api/coverage``: the names and connections of the nodes, and their lost events."""
         for entry in coverage["nodes"]:
             node = self._find_or_add_node(entry["node"])
@@ -205,38 +208,38 @@ class Model:
                 node.is_connected = entry["connected"]
                 node.lost = sum(loss["events"] for loss in entry["lost"] if loss["events"] is not None)
 
-    def update_measures(self, timeline: Mapping[str, Any], requested_ms: int | None = None) -> None:
+    def update_measures(self, timeline: Timeline, requested_ms: int | None = None) -> None:
         """Process an answer of ``/api/timeline`` for the last ``node_row.TIMELINE_MS``.
 
         :param requested_ms: the daemon's time at the request; ``None``: all steps are complete.
         """
         is_step_young = requested_ms is not None and has_young_step(timeline, requested_ms)
-        arrays_by_node = {arrays["node"]: arrays for arrays in timeline["nodes"]}
+        arrays_by_node = {node["node"]: measured_arrays(node) for node in timeline["nodes"]}
         for node in self.nodes.values():
             arrays = arrays_by_node.get(node.number, {})
             if node.number in self._forgotten_ms:
-                arrays = steps_after(self._forgotten_ms[node.number], arrays, timeline["from"], timeline["step_ms"])
+                arrays = steps_after(self._forgotten_ms[node.number], arrays, timeline)
             node.measures = current_measures(arrays, is_step_young=is_step_young)
             node.had_fsyncs |= any(value is not None for value in arrays.get("fsync_p99", ()))
 
-    def update_compactions(self, storage: Mapping[str, Any]) -> None:
+    def update_compactions(self, storage: Storage) -> None:
         """Process an answer of ``/api/storage`` with the compactions at the end of the log."""
         may_lack_some = storage["omitted"] or any(group["unfinished"] for group in storage["merged"])
         running_nodes = [span["node"] for span in storage["spans"] if span["end"] == "running"]
         self.running_compactions = None if may_lack_some else Counter(running_nodes)
 
-    def update_forgotten_nodes(self, cluster: Mapping[str, Any]) -> None:
+    def update_forgotten_nodes(self, cluster: Cluster) -> None:
         """Process an answer of ``/api/cluster`` for the time of the timeline."""
         self.knows_forgotten_nodes = True
         for status in cluster["statuses"]:
             if "node" in status and status["state"] == "forgotten":
                 self._note_forgotten(status)
 
-    def _note_forgotten(self, status: Status) -> None:
+    def _note_forgotten(self, status: NodeStatus) -> None:
         if status["node"] in self._forgotten_ms or len(self._forgotten_ms) < MAX_NODES:
             self._forgotten_ms[status["node"]] = status["since_ms"]
 
-    def update_statuses(self, cluster: Mapping[str, Any]) -> None:
+    def update_statuses(self, cluster: Cluster) -> None:
         """Process an answer of ``/api/cluster``. A status that is newer than the summary waits for a later call."""
         statuses = cluster["statuses"]
         if cluster.get("truncated"):
@@ -263,13 +266,13 @@ class Model:
             node.verdict = ""
             node.label = ""
 
-    def _show_shard_status(self, status: Status) -> None:
+    def _show_shard_status(self, status: ShardStatus) -> None:
         # The old status is removed first, so that a known shard has room even at the limit.
         self.shards.pop(status["shard"], None)
         if status["state"] != "forgotten" and len(self.shards) < MAX_SHARDS:
             self.shards[status["shard"]] = status
 
-    def _show_node_status(self, status: Status) -> None:
+    def _show_node_status(self, status: NodeStatus) -> None:
         if status["state"] == "forgotten":
             self.nodes.pop(status["node"], None)
             self._note_forgotten(status)
@@ -358,7 +361,7 @@ class Model:
         """Return the shards whose status has this value in ``writes``: ``yes``, ``no`` or ``unknown``."""
         return self._shards_with("writes", writes)
 
-    def _shards_with(self, field_name: str, value: object) -> list[int]:
+    def _shards_with(self, field_name: Literal["state", "at_risk", "writes"], value: object) -> list[int]:
         return sorted(number for number, status in self.shards.items() if status[field_name] == value)
 
     def compaction_count(self, node: NodeRow) -> int:

@@ -6,11 +6,12 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import cast
 
 from vizd.cli.table_text import state_word
+from vizd.messages.timeline import Column, NodeTimeline, Timeline
 
-__all__ = ["STEP_MS", "TIMELINE_MS", "NodeRow", "current_measures", "has_young_step", "steps_after"]
+__all__ = ["STEP_MS", "TIMELINE_MS", "NodeRow", "current_measures", "has_young_step", "measured_arrays", "steps_after"]
 
 TIMELINE_MS = 60_000
 """The span of the timeline that is read. A report of write pressure stays valid for this long."""
@@ -118,16 +119,16 @@ class NodeRow:
         self.fsync_ts = ts
 
 
-def has_young_step(timeline: Mapping[str, Any], requested_ms: int) -> bool:
+def has_young_step(timeline: Timeline, requested_ms: int) -> bool:
     """Return whether the newest step of an answer of ``/api/timeline`` was young when it was requested."""
     step_count = len(timeline["counts"]["wal"])
-    if not step_count:
+    if not step_count or timeline["from"] is None:
         return False
     newest_start_ms = timeline["from"] + (step_count - 1) * timeline["step_ms"]
     return requested_ms - newest_start_ms < _YOUNG_MS
 
 
-def current_measures(arrays: Mapping[str, Any], *, is_step_young: bool) -> dict[str, float]:
+def current_measures(arrays: Mapping[str, Column], *, is_step_young: bool) -> dict[str, float]:
     """Return the current value in each array of a node's timeline: usually the newest, unless it is too old.
 
     Where the newest step may lack a peak, the value is the highest of several steps.
@@ -152,7 +153,12 @@ def _known_values(array: Sequence[float | None], step_count: int) -> list[float]
     return [value for value in array[-step_count:] if value is not None]
 
 
-def steps_after(at_ms: int, arrays: Mapping[str, Any], from_ms: int, step_ms: int) -> dict[str, Any]:
-    """Return the arrays of a node's timeline, which starts at ``from_ms``, with only the steps after an instant."""
-    first_step = max(0, (at_ms - from_ms) // step_ms + 1)
-    return {name: arrays.get(name, ())[first_step:] for name in _CURRENT_STEPS}
+def measured_arrays(node: NodeTimeline) -> dict[str, Column]:
+    """Return the arrays of a node's timeline that its row shows, by name."""
+    return {name: cast(Column, array) for name, array in node.items() if name in _CURRENT_STEPS}
+
+
+def steps_after(at_ms: int, arrays: Mapping[str, Column], timeline: Timeline) -> dict[str, Column]:
+    """Return arrays of ``timeline`` with only the steps after an instant."""
+    first_step = max(0, (at_ms - (timeline["from"] or 0)) // timeline["step_ms"] + 1)
+    return {name: array[first_step:] for name, array in arrays.items()}

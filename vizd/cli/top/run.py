@@ -3,7 +3,6 @@
 import asyncio
 import copy
 from collections.abc import Awaitable, Callable, Coroutine
-from functools import partial
 from typing import Any, NamedTuple
 
 from rich.console import Console, Group
@@ -15,9 +14,11 @@ from vizd.cli.top.node_row import STEP_MS, TIMELINE_MS
 from vizd.cli.top.screen import View, draw, is_large
 from vizd.cli.top.terminal import LiveTerminal
 from vizd.client.api import Api, request_compactions
+from vizd.client.checked_answers import NotUnderstood
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected
 from vizd.client.subscriber import Subscriber
+from vizd.messages.storage import Storage
 
 __all__ = ["Top"]
 
@@ -37,12 +38,6 @@ _PAUSE_KEY = b"p"
 # An arrow key sends one of two sequences, depending on the mode of the terminal. The letters are those of vi.
 _DOWN_KEYS = (b"\x1b[B", b"\x1bOB", b"j")
 _UP_KEYS = (b"\x1b[A", b"\x1bOA", b"k")
-
-_Answer = dict[str, Any]
-
-
-class _NotUnderstood(DaemonError):
-    """The JSON of an answer has another shape than that of a daemon."""
 
 
 class _Moment(NamedTuple):
@@ -135,8 +130,7 @@ class Top:
         """Call one of the methods that request data, and note in the model whether it has failed."""
         try:
             await read(api)
-        except _NotUnderstood:
-            # Asking again would not help.
+        except NotUnderstood:
             raise
         except DaemonError as error:
             self.model.request_errors[read.__name__] = str(error)
@@ -160,12 +154,12 @@ class Top:
         # After a reconnect during the request, the model expects all statuses, but this answer has only changes.
         is_outdated = self.model.change != after
         if not is_outdated:
-            self._process_answer(self.model.update_statuses, cluster)
+            self.model.update_statuses(cluster)
 
     async def read_coverage(self, api: Api) -> None:
         """Request the names and the lost events of the nodes."""
         coverage = await api.coverage()
-        self._process_answer(self.model.update_coverage, coverage)
+        self.model.update_coverage(coverage)
 
     async def read_nodes(self, api: Api) -> None:
         """Request the coverage and the measurements of the nodes."""
@@ -175,8 +169,8 @@ class Top:
         if not self.model.knows_forgotten_nodes:
             # The first step of the timeline starts before the requested time.
             past = await api.cluster(from_ms=now_ms - TIMELINE_MS - STEP_MS)
-            self._process_answer(self.model.update_forgotten_nodes, past)
-        self._process_answer(partial(self.model.update_measures, requested_ms=now_ms), timeline)
+            self.model.update_forgotten_nodes(past)
+        self.model.update_measures(timeline, requested_ms=now_ms)
 
     async def read_compactions(self, api: Api) -> None:
         """Request the compactions that are running, if they are shown."""
@@ -188,7 +182,7 @@ class Top:
             # The last answer would stay on the screen, while the live stream has newer events.
             self.model.running_compactions = None
             raise
-        self._process_answer(self.model.update_compactions, storage)
+        self.model.update_compactions(storage)
 
     async def read_shards(self, api: Api) -> None:
         """Request the measurements of the shards, if they are shown."""
@@ -196,16 +190,6 @@ class Top:
             self.model.shard_measurements = await api.shards()
         else:
             self.model.shard_measurements = None
-
-    def _process_answer(self, update: Callable[[_Answer], None], answer: _Answer) -> None:
-        """Pass an answer to a method of the model.
-
-        :raises DaemonError: the answer lacks a field, or has one of another type. ``Api`` does not check this.
-        """
-        try:
-            update(answer)
-        except (KeyError, TypeError) as error:
-            raise _NotUnderstood(f"{self._options.url}: an answer is not understood ({error!r})") from error
 
     # The live screen.
 
@@ -232,12 +216,12 @@ class Top:
             self._paused_moment = None
 
 
-async def _request_newest_compactions(api: Api, now_ms: int) -> _Answer:
+async def _request_newest_compactions(api: Api, now_ms: int) -> Storage:
     """Return the answer of ``/api/storage`` about the end of the log."""
     from_ms = now_ms - _COMPACTIONS_MS
     storage = await request_compactions(api, from_ms)
-    log_end_ms = storage.get("to_ms")
-    if isinstance(log_end_ms, int) and log_end_ms <= from_ms:
+    log_end_ms = storage["to_ms"]
+    if log_end_ms <= from_ms:
         # The answer is empty, because the log ends earlier. That of a file or of a stale daemon can do so.
         storage = await request_compactions(api, max(0, log_end_ms - _COMPACTIONS_MS))
     return storage

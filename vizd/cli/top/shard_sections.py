@@ -4,16 +4,17 @@ The functions are pure. As in ``sections``, a section is empty if there is nothi
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
+from typing import cast
 
 from rich.cells import cell_len
 from rich.text import Text
 
-from vizd.cli.shard_text import WRITES_TEXTS, ShardTable, measured_spans_text, shard_problems, writes_of
+from vizd.cli.shard_text import WRITES_TEXTS, Row, ShardTable, measured_spans_text, shard_problems, writes_of
 from vizd.cli.text import wrap
 from vizd.cli.top.lines import INDENT, STYLES, heading, paragraph, symbol
 from vizd.cli.top.model import Model
+from vizd.messages.statuses import MeasuredShard
 from vizd.util.printable import escape_unprintable
 
 __all__ = ["shard_lines", "shard_table_lines"]
@@ -79,8 +80,8 @@ def _other_problem_lines(model: Model, width: int) -> list[Text]:
     """Return the shards that take writes, but have another problem such as two leaders."""
     shards_by_cause = defaultdict(list)
     for shard, cause in shard_problems(model.incidents.values()).items():
-        status = model.shards.get(shard, {})
-        if status.get("writes") == "yes":
+        status = model.shards.get(shard)
+        if status is not None and status["writes"] == "yes":
             shards_by_cause[cause].append(shard)
     return [_shard_list("warning", cause, sorted(shards), width) for cause, shards in sorted(shards_by_cause.items())]
 
@@ -136,13 +137,14 @@ def shard_table_lines(model: Model, width: int, room: int) -> list[Text]:
     return [*table.lines(shown, width), Text("; ".join(notes), "dim")]
 
 
-def _shard_rows(model: Model) -> list[Mapping[str, Any]]:
+def _shard_rows(model: Model) -> list[Row]:
     """Return the status of each shard, joined with its measurements if there are any."""
-    rows = dict(model.shards)
+    rows: dict[int, Row] = dict(model.shards)
     if model.shard_measurements:
         for measured in model.shard_measurements["shards"]:
             status = model.shards.get(measured["shard"])
             # The status is newer, so its fields win. The exception is ``replicas``, where a status has no measurements.
             if status is not None:
-                rows[measured["shard"]] = {**measured, **status, "replicas": measured["replicas"]}
+                joined = {**measured, **status, "replicas": measured["replicas"]}
+                rows[measured["shard"]] = cast(MeasuredShard, joined)
     return list(rows.values())

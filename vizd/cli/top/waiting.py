@@ -9,20 +9,17 @@ other:
 """
 
 from collections import deque
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from vizd.client.messages import IncidentUpdate, Summary
+from vizd.messages.statuses import Status
 
-__all__ = ["Status", "WaitingMessages", "WaitingStatuses"]
+__all__ = ["WaitingMessages", "WaitingStatuses"]
 
 _MAX_MESSAGES = 100
 """The most messages that wait. If another one arrives, the oldest is shown without waiting further."""
 _MAX_STATUSES = 100_000
 """The most statuses that wait: one change of each of ``model.MAX_SHARDS``. Beyond that, the oldest are shown."""
-
-Status = Mapping[str, Any]
-"""An item of ``/api/cluster``, about a node or a shard."""
 
 
 class WaitingMessages:

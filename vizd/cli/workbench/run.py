@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Collection
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache, partial
 from itertools import chain
-from typing import Any, NamedTuple, cast
+from typing import NamedTuple, cast
 
 import msgspec
 
@@ -28,6 +28,7 @@ from vizd.diagnosis.verdicts.status import ShardStatus
 from vizd.eventlog.window import PageLimits, Window
 from vizd.incident_file.chunks import PackedChunk
 from vizd.incident_file.export import download, export
+from vizd.messages.storage import Mark, Span
 from vizd.stream.filter import Filter
 from vizd.stream.history import end_of_range
 from vizd.stream.position import position_to_text
@@ -219,7 +220,7 @@ class Run:
         epoch = self.loaded.log.epoch
         return [cast(Incident, incident.fields(partial(position_to_text, epoch))) for incident in in_range]
 
-    async def storage(self, kinds: Collection[str]) -> AsyncIterator[dict[str, Any]]:
+    async def storage(self, kinds: Collection[str]) -> AsyncIterator[Span | Mark]:
         """Yield all ``spans`` and then all ``marks`` of ``/api/storage`` that have these kinds. Call it only once."""
         if self.first_ms >= self.last_ms:
             return

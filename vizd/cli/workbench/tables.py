@@ -8,6 +8,7 @@ from vizd.cli.spreadsheet import EVENT_COLUMNS, incident_row
 from vizd.diagnosis.engines.span_history import ELECTION
 from vizd.diagnosis.verdicts.storage.span import COMPACTION, DONE, FLUSH, STALL
 from vizd.events.catalogue import KINDS, Field
+from vizd.messages.storage import Mark, Span
 
 if TYPE_CHECKING:
     from vizd.cli.workbench.run import Run
@@ -82,15 +83,15 @@ def _with_times(row: Mapping[str, Any]) -> dict[str, Any]:
     return {**row, "from_time": row["from_ms"], "to_time": row["to_ms"]}
 
 
-def _span_row(span: Mapping[str, Any]) -> dict[str, Any]:
-    if span["kind"] == ELECTION:
+def _span_row(span: Span | Mark) -> dict[str, Any]:
+    if "at_ms" in span:
         times = dict.fromkeys(("from_time", "to_time", "until_time"), span["at_ms"])
         return {**span, **times, "outcome": DONE, "start_unknown": False}
     is_start_unknown = span.get("start_unknown", False)
-    has_duration = span["to_ms"] is not None and not is_start_unknown
+    end_ms = None if is_start_unknown else span["to_ms"]
     return _with_times(span) | {
         "until_time": span["until_ms"],
-        "ms": span["to_ms"] - span["from_ms"] if has_duration else None,
+        "ms": None if end_ms is None else end_ms - span["from_ms"],
         "outcome": span["end"],
         "start_unknown": is_start_unknown,
     }

@@ -15,6 +15,7 @@ from vizd.eventlog.window import Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
 from vizd.incident_file.chunks import Writable
+from vizd.messages.storage import Mark, Span
 from vizd.state.coverage import Coverage
 from vizd.stream.filter import Filter
 from vizd.util.name_order import name_order
@@ -91,11 +92,11 @@ def _add_event(trace: _Trace, event: Mapping[str, Any], at_ms: int) -> None:
         trace.add_slice(track, "fsync", at_ms - fields["ms"], at_ms, {"seg": fields["seg"]})
 
 
-def _add_span(trace: _Trace, span: Mapping[str, Any]) -> None:
+def _add_span(trace: _Trace, span: Span | Mark) -> None:
     kind = span["kind"]
     track = (span["node"], span["shard"], kind)
     details = {name: value for name, value in span.items() if name not in _SPAN_PLACE and value is not None}
-    if kind == ELECTION:
+    if "at_ms" in span:
         trace.add_instant(track, "elected", span["at_ms"], details)
     else:
         name = f"{kind} L{span['level']}" if kind == COMPACTION else kind

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from vizd.diagnosis.availability.fold import MAX_STEP_MS
-from vizd.messages.availability import Unrecorded
+from vizd.messages.limits import Unrecorded
 
 __all__ = ["unrecorded_times"]
 

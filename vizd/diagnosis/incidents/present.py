@@ -11,6 +11,7 @@ from vizd.diagnosis.incidents.incident import Summary
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.status import LEFT, NEVER_OPENED, TALKING
 from vizd.messages import incidents as messages
+from vizd.messages.limits import Stale
 from vizd.state.silences import Silence, Silences
 
 __all__ = ["Present", "PresentSummary"]
@@ -20,7 +21,7 @@ __all__ = ["Present", "PresentSummary"]
 class PresentSummary(Summary):
     """A summary with the fields that only the present has."""
 
-    stale: messages.Stale | None = None
+    stale: Stale | None = None
     silences: list[messages.Silence] = field(default_factory=list)
 
 
@@ -31,7 +32,7 @@ class Present:
     """
 
     def __init__(self, silences: Silences, cluster: Cluster) -> None:
-        self.stale: messages.Stale | None = None
+        self.stale: Stale | None = None
         self._silences = silences
         self._cluster = cluster
 
@@ -103,7 +104,7 @@ class Present:
         }
 
 
-def _not_known(last: Summary, stale: messages.Stale) -> Summary:
+def _not_known(last: Summary, stale: Stale) -> Summary:
     """Return the summary of a stale daemon, which claims nothing about the cluster.
 
     It has no severity and no node that is up, so even a client that ignores the field ``stale`` shows "not known".

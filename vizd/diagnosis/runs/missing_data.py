@@ -10,8 +10,7 @@ from vizd.diagnosis.runs.run import Run
 from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.phrases import inflected, joined
 from vizd.eventlog.window import Gap
-from vizd.messages.availability import Unrecorded
-from vizd.messages.incidents import Stale
+from vizd.messages.limits import Stale, Unrecorded
 from vizd.messages.websocket import FileInfo
 
 __all__ = ["Recording", "missing_data"]

@@ -6,12 +6,11 @@ Findings, incidents, ``/api/state``, ``/api/cluster``, metrics, the page and ``v
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import msgspec
 
 from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
-from vizd.messages.fields import U32, Format, Ms
 
 __all__ = [
     "ALIVE",
@@ -123,17 +122,17 @@ UNUSED_REASONS: tuple[WritesReason, ...] = (*UNOPENED_REASONS, "left")
 
 
 class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
-    """The status of a node. Clients receive all fields; ``vizd/messages/fields.py`` explains the annotations."""
+    """The status of a node, as it is stored. ``vizd.messages.statuses`` describes the fields."""
 
-    node: U32
-    name: Annotated[str | None, "null if the node has never published, and no watched node lists it"]
-    state: Annotated[str, NODE_STATES, "follows from `verdict` and the reports of Swim"]
-    since_ms: Annotated[Ms, "when the state began"]
-    verdict: Annotated[str, VERDICTS] = NOT_REPORTING
-    stream: Annotated[str, STREAMS] = NEVER_OPENED
-    label: Annotated[str, "the short name in sentences; no other member has the same"] = ""
-    changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
-    watched: Annotated[bool, "a watcher publishes for the node, so nothing is known about its storage"] = False
+    node: int
+    name: str | None
+    state: str
+    since_ms: int
+    verdict: str = NOT_REPORTING
+    stream: str = NEVER_OPENED
+    label: str = ""
+    changed_ms: int = 0
+    watched: bool = False
 
     @property
     def key(self) -> tuple[str, int]:
@@ -147,24 +146,22 @@ class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
 
 
 class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
-    """The status of a shard. Clients receive all fields."""
+    """The same for a shard."""
 
-    shard: U32
-    state: Annotated[
-        str, SHARD_STATES, "`none`: there is evidence that no node leads the shard; `unknown`: there is no evidence"
-    ]
-    reason: Annotated[str, SHARD_REASONS]
-    since_ms: Annotated[Ms, "when the state began, with this leader"]
-    leader: Annotated[U32 | None, "null unless `state` is `led`"] = None
-    last_leader: Annotated[U32 | None, "the previous leader, or the last one if there is none"] = None
-    term: Annotated[int | None, Format.U64, "that of the newest election or StepDown; null if it is not known"] = None
-    candidates: Annotated[int, "nodes that requested or granted votes since the last leader, up to a limit"] = 0
-    writes: Annotated[str, WRITES, "whether the shard takes writes"] = "unknown"
-    writes_reason: Annotated[WritesReason, tuple(WRITES_REASONS)] = "unreported"
-    writes_detail: Annotated[str, "the reason as a sentence; empty if the shard takes writes"] = ""
-    replicas: Annotated[tuple[U32, ...], "the nodes that report its storage or have it open, in order"] = ()
-    changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
-    at_risk: Annotated[bool, "`writes` is `unknown`, and the shard probably takes no writes"] = False
+    shard: int
+    state: str
+    reason: str
+    since_ms: int
+    leader: int | None = None
+    last_leader: int | None = None
+    term: int | None = None
+    candidates: int = 0
+    writes: str = "unknown"
+    writes_reason: WritesReason = "unreported"
+    writes_detail: str = ""
+    replicas: tuple[int, ...] = ()
+    changed_ms: int = 0
+    at_risk: bool = False
 
     @property
     def key(self) -> tuple[str, int]:

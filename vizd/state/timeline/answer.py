@@ -37,22 +37,13 @@ from vizd.state.timeline.readings import Operations, Requests, StorageReading
 from vizd.state.timeline.reports import sum_of_reports
 from vizd.state.timeline.steps import Steps
 
-__all__ = ["REPORT_COLUMNS", "REQUEST_COLUMNS", "timeline_json"]
+__all__ = ["timeline_json"]
 
 _STORAGE_COLUMNS = ("fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs")
 _TOTAL_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
 _OPERATION_COLUMNS = tuple(name for name in Operations._fields if name != "interval_ms")
-REQUEST_COLUMNS = (*_TOTAL_COLUMNS, *_OPERATION_COLUMNS)
-"""The arrays that a node has only if it has reported requests."""
-REPORT_COLUMNS = {
-    "disk_free_bytes": "the free space of its disk, by the last probe of the step",
-    "disk_size_bytes": "the size of that disk",
-    "disk_lasts_s": "the estimated seconds until it is full; null: that is not in sight",
-    "disk_probe_ms": "the longest probe, also if it has failed or still waits",
-    "engine_reads": "reads per second that have begun in its engines; null in a step that is partial or not over",
-    "engine_writes": "the same for writes, which each replica of a shard counts",
-}
-"""The arrays that a node has only if it probes or counts, with their descriptions. ``Report.space`` is first."""
+_SPACE_COLUMNS = ("disk_free_bytes", "disk_size_bytes", "disk_lasts_s")
+"""The arrays for the values of ``Report.space``."""
 
 _COUNTED_RATES = ("fsyncs", "engine_reads", "engine_writes")
 """The rates that are a count divided by the length of the step. Reports of requests have their own interval."""
@@ -215,12 +206,12 @@ class _TimelineJson:
                 columns[name][index] = None
 
     def _read_reports(self, node: TimelineNode, columns: _Columns) -> Iterator[_Part]:
-        """Write the values of ``REPORT_COLUMNS`` into ``columns``, which creates missing arrays."""
+        """Write the values of probes and counters into ``columns``, which creates missing arrays."""
         steps = self._steps
         records = self._timeline.timely(node.number, node.reports, steps.from_s, steps.to_s, steps.step_s)
         for index, step_records in groupby(records, key=lambda start_and_record: steps.index(start_and_record[0])):
             report = sum_of_reports(record for _, record in step_records)
-            values: dict[str, float | None] = dict(zip(REPORT_COLUMNS, report.space or (), strict=False))
+            values: dict[str, float | None] = dict(zip(_SPACE_COLUMNS, report.space or (), strict=False))
             values["disk_probe_ms"] = report.probe_ms
             if index < self._finished_steps and (report.reads or report.writes):
                 values["engine_reads"] = round(report.reads / steps.step_s, 2)
@@ -277,7 +268,7 @@ def _count_parts(counts: _Counts) -> Iterator[_Part]:
 
 
 def _request_values(requests: Requests, operations: Operations | None) -> dict[str, float | None]:
-    """Return the values of ``REQUEST_COLUMNS`` for one step, as far as they are known."""
+    """Return the values of the requests for one step, as far as they are known."""
     totals = (
         requests.per_second(requests.answered),
         requests.per_second(requests.not_leader),

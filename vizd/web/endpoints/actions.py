@@ -19,6 +19,7 @@ from vizd.messages.incidents import Acknowledgement, Silence
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import (
+    MS,
     STRING,
     U32,
     Schema,
@@ -27,7 +28,6 @@ from vizd.schema.schema import (
     nullable,
     object_with,
     string_enum,
-    timestamp,
     with_description,
 )
 from vizd.web.action_endpoint import ActionEndpoint, Body, read_body
@@ -145,7 +145,9 @@ class BeginSilenceEndpoint(ActionEndpoint):
             {
                 "nodes": with_description(_NODES, "numbers, names or labels; missing: the whole cluster"),
                 "reason": _TEXT,
-                "from_ms": timestamp("a start within the next 30 days, instead of now"),
+                "from_ms": with_description(
+                    MS, f"a start within the next 30 days, instead of now, in {MS['description']}"
+                ),
                 "replaces": with_description(
                     nullable(STRING),
                     "refuse unless this is the `id` of your active silence for these nodes; null: none",

@@ -9,14 +9,14 @@ from twisted.web.server import Request
 
 from vizd.diagnosis.availability.days import Totals, split_into_days, zone_with_midnight
 from vizd.diagnosis.incidents.text.report import iso_time
-from vizd.messages.availability import Times
-from vizd.schema.messages import schema_of, summary_of
+from vizd.messages.availability import Availability, Times
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import STRING, array, object_with, ref, string_enum
+from vizd.schema.schema import STRING, ref, string_enum
 from vizd.util.time_units import DAY_MS
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
-from vizd.web.parts import STALE, DaemonParts
+from vizd.web.parts import DaemonParts
 from vizd.web.query import FROM, TO, Query, instant, invalid_value
 
 __all__ = ["AvailabilityEndpoint"]
@@ -59,10 +59,7 @@ class AvailabilityEndpoint(ApiEndpoint[DaemonParts]):
         name="availability",
         summary="For how long all shards took writes, in total and on each day",
         parameters=(FROM, TO, _MIDNIGHT, _ZONE, _FORMAT),
-        schemas={
-            "Availability": object_with({"total": ref("Times"), "days": array(ref("Times"))}, STALE | {"zone": STRING}),
-            "Times": schema_of(Times, summary_of(Times)),
-        },
+        schemas=named_schemas(Availability, Times),
         content={"application/json": {"schema": ref("Availability")}, "text/csv": {"schema": STRING}},
     )
 
@@ -75,10 +72,10 @@ class AvailabilityEndpoint(ApiEndpoint[DaemonParts]):
         days = [totals.times(start_ms, end_ms) for start_ms, end_ms in split_into_days(from_ms, to_ms, zone)]
         if is_csv:
             return send_body(request, b"text/csv; charset=utf-8", _csv(days))
-        answer: dict[str, object] = {"total": totals.times(from_ms, to_ms), "days": days}
+        answer: Availability = {"total": totals.times(from_ms, to_ms), "days": days}
         if isinstance(zone, ZoneInfo):
             answer["zone"] = zone.key
-        return send_json(request, 200, self.parts.stale_field() | answer)
+        return send_json(request, 200, {**self.parts.stale_field(), **answer})
 
     def _range_ms(self, query: Query) -> tuple[int, int]:
         """Return the range of a request, without the future and of at most ``_MAX_DAYS``."""

@@ -22,7 +22,7 @@ from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.window import PageLimits, Position
 from vizd.events.selection import split_list
 from vizd.messages.runs import RunProblem, RunResult
-from vizd.schema.messages import schema_of, summary_of
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array, ref
 from vizd.stream.gaps import pending_gap, start_gap
@@ -94,7 +94,7 @@ class CheckEndpoint(PacedEndpoint[DaemonParts]):
         name="check",
         summary="The problems of a time range, for a CI job",
         parameters=(FROM, TO, _FAIL_ON, _ALLOW, _EXPECT_NODES, _IGNORE_SHUTDOWN),
-        schemas={"RunResult": schema_of(RunResult, summary_of(RunResult))},
+        schemas=named_schemas(RunResult),
         content={"application/x-ndjson": {"schema": STRING, "x-item-schema": ref("RunResult")}},
         refusals=(404, 503),
     )

@@ -14,19 +14,14 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Page, PageLimits
-from vizd.messages import websocket as messages
-from vizd.schema.messages import schema_of, summary_of
+from vizd.messages.history import GapItem, History, Totals
+from vizd.schema.messages import named_schemas, schema_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import (
-    BOOLEAN,
-    COUNT,
     STRING,
-    array,
     integer,
     nullable,
-    object_with,
     ref,
-    timestamp,
     with_description,
 )
 from vizd.stream.backward_search import BackwardSearch
@@ -39,26 +34,12 @@ from vizd.web.history_formats import IFormat, select_format
 from vizd.web.query import FILTER, FROM, TO, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse
-from vizd.web.stream_parts import OUTSIDE, UNRECORDED, StreamParts
+from vizd.web.stream_parts import StreamParts
 
 __all__ = ["HistoryEndpoint"]
 
 _LIMIT = number("limit", "whole windows with at most this many events, but at least one window", minimum=1)
 _LAST = number("last", "only the newest whole windows that together have this many events", minimum=1)
-_TOTALS = {
-    "total_events": with_description(COUNT, "the number of events in the answer"),
-    "next_from": ref("NextFrom"),
-    "log_from_ms": timestamp("where the log begins: it knows nothing before this time"),
-}
-_OPTIONAL_TOTALS = {
-    "next_to": with_description(
-        nullable(integer()), "only with `last`: the `to` of the request for older events; null: there are none"
-    ),
-    "lost": array(schema_of(messages.Loss, summary_of(messages.Loss))),
-    "truncated": with_description(BOOLEAN, "true: `lost` may be too low, because the daemon has reached a limit"),
-    **OUTSIDE,
-    **UNRECORDED,
-}
 _SPARSE_SHARE = 0.01
 """A shard is *sparse* if it has less than this share of the events. Its events are searched for, which is quick."""
 _SPARSE_PAGE_LIMITS = PageLimits(memory_bytes=4 * PAGE_LIMITS.memory_bytes)
@@ -86,15 +67,9 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
         summary="A part of the log, oldest first",
         parameters=(FROM, TO, *FILTER, _LIMIT, _LAST),
         schemas={
-            "History": object_with(
-                {"batches": array(ref("Batch")), "gaps": array(ref("Gap")), **_TOTALS}, _OPTIONAL_TOTALS
-            ),
+            **named_schemas(History),
             "HistoryItem": {
-                "oneOf": [
-                    ref("Batch"),
-                    object_with({"gap": schema_of(messages.Gap, with_optional=False)}),
-                    object_with(_TOTALS, _OPTIONAL_TOTALS),
-                ],
+                "oneOf": [ref("Batch"), schema_of(GapItem), schema_of(Totals)],
                 "description": "a batch, a gap, or the totals at the end",
             },
             "NextFrom": with_description(

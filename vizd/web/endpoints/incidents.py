@@ -12,7 +12,7 @@ from urllib.parse import unquote_to_bytes
 
 from twisted.web.server import Request
 
-from vizd.diagnosis.archive.catalog import PARTS, Catalog, Entry
+from vizd.diagnosis.archive.catalog import Catalog, Entry
 from vizd.diagnosis.archive.service import Archive
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.incident import Incident, Summary
@@ -20,19 +20,12 @@ from vizd.diagnosis.incidents.text.report import iso_time, report, with_damage_n
 from vizd.eventlog.interfaces import ILog
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
+from vizd.messages.findings import Insight
 from vizd.messages.notifications import NOT_RECORDED, Account
-from vizd.schema.messages import schema_of, summary_of
+from vizd.schema.messages import named_schemas, schema_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import (
     STRING,
-    array,
-    integer,
-    map_of,
-    object_with,
-    ref,
-    string_enum,
-    timestamp,
-    with_description,
 )
 from vizd.schema.shared import ALL_FORMATS
 from vizd.stream.encoding import JSON
@@ -41,11 +34,10 @@ from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.endpoints.archive import page_path
-from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts, incomplete_fields
 from vizd.web.query import AT, FROM, Query, choice, flag, instant, number
 from vizd.web.responses import json_items, last_fields
 from vizd.web.sliced_endpoint import SlicedEndpoint
-from vizd.web.stream_parts import OUTSIDE, UNRECORDED
 
 __all__ = [
     "ID",
@@ -73,7 +65,6 @@ _NODE = number("archived_node", "of the archive, only incidents of this node")
 _TEXT = Parameter(
     "archived_text", STRING, "of the archive, only incidents whose sentences have each word", lambda text: text or ""
 )
-_AT_MS = {"at_ms": timestamp("only with `at`: that time, or the end of the log if that is earlier")}
 ID = Parameter("id", ALL_FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
 
 
@@ -168,15 +159,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         summary="What has happened in the cluster: findings that belong together, and a summary",
         parameters=(FROM, _INCLUSIVE_TO, AT, _OPEN, _MAX_ARCHIVED, _SEVERITY, _NODE, _TEXT),
         schemas={
-            "Incidents": object_with(
-                {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))},
-                STALE
-                | OUTSIDE
-                | UNRECORDED
-                | INCOMPLETE
-                | _AT_MS
-                | {"archive": object_with({"total": integer(), "matching": integer()})},
-            ),
+            **named_schemas(declared.Incidents),
             "Incident": schema_of(declared.IncidentUpdate, "findings that belong together", formats=ALL_FORMATS),
             "ClusterSummary": schema_of(declared.Summary, "the cluster in one or two sentences", formats=ALL_FORMATS),
         },
@@ -257,17 +240,7 @@ class IncidentEndpoint(ApiEndpoint[DaemonParts]):
         name="incident",
         summary="One incident, and the parts of it that the archive has",
         parameters=(ID,),
-        schemas={
-            "OneIncident": object_with({"incident": ref("Incident"), "parts": array(ref("ArchivedPart"))}, STALE),
-            "ArchivedPart": object_with(
-                {
-                    "part": with_description(string_enum(PARTS), "the name of the part"),
-                    "from_ms": timestamp("the start of its events"),
-                    "to_ms": timestamp("the end of its events"),
-                    "page": with_description(STRING, "the address of its page, relative to the live page"),
-                }
-            ),
-        },
+        schemas=named_schemas(declared.OneIncident, declared.ArchivedPart, formats=ALL_FORMATS),
         refusals=(404,),
     )
 
@@ -281,8 +254,8 @@ class IncidentEndpoint(ApiEndpoint[DaemonParts]):
         return send_json(request, 200, self.parts.stale_field() | {"incident": fields, "parts": archived_parts})
 
 
-def _describe_archived_parts(entry: Entry) -> list[dict[str, Any]]:
-    descriptions = []
+def _describe_archived_parts(entry: Entry) -> list[declared.ArchivedPart]:
+    descriptions: list[declared.ArchivedPart] = []
     for part in entry.parts_in_order:
         span = entry.parts[part]
         page = page_path(entry, part)
@@ -328,7 +301,7 @@ class ReachabilityEndpoint(SlicedEndpoint):
         name="reachability",
         summary="Which nodes can't reach which others",
         parameters=(AT,),
-        schemas={"Reachability": schema_of(declared.Reachability, summary_of(declared.Reachability))},
+        schemas=named_schemas(declared.Reachability),
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
@@ -349,7 +322,7 @@ class CopiesEndpoint(SlicedEndpoint):
         path="/api/copies",
         name="copies",
         summary="Which nodes have a replica of each shard",
-        schemas={"Copies": schema_of(declared.Copies, summary_of(declared.Copies))},
+        schemas=named_schemas(declared.Copies),
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
@@ -368,20 +341,7 @@ class InsightEndpoint(SlicedEndpoint):
         path="/api/insight",
         name="insight",
         summary="Problems in the cluster, open and recently closed",
-        schemas={
-            "Insight": object_with(
-                {
-                    "findings": array(ref("Finding")),
-                    "no_data": with_description(
-                        array(ALL_FORMATS[Format.RULE]), "rules that have not received any input yet"
-                    ),
-                    "thresholds": with_description(
-                        map_of(map_of(integer())), "the values in use, by enabled rule and by name"
-                    ),
-                },
-                STALE | INCOMPLETE | UNRECORDED,
-            ),
-        },
+        schemas=named_schemas(Insight, formats=ALL_FORMATS),
     )
 
     def described_range(self, query: Query) -> tuple[None, None]:

@@ -2,22 +2,16 @@
 
 from twisted.web.server import Request
 
-from vizd.messages.websocket import FileInfo
-from vizd.schema.daemon_stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
-from vizd.schema.messages import schema_of, summary_of
+from vizd.messages.daemon import Health, Ready, Stats, StatsClient, StatsPublisher
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Access, Operation
-from vizd.schema.schema import STRING, Schema, array, object_with, string_enum, with_description
+from vizd.schema.schema import STRING
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.parts import DaemonParts
 from vizd.web.request_headers import parse_weights
 
 __all__ = ["HealthEndpoint", "MetricsEndpoint", "ReadyEndpoint", "StatsEndpoint"]
-
-_REASONS = {"reasons": with_description(array(STRING), "what is wrong; missing if nothing is")}
-_WARNINGS = {
-    "warnings": with_description(array(STRING), "the `reasons` that prevent no alarm; missing if there are none")
-}
 
 
 class _StatusEndpoint(ApiEndpoint[DaemonParts]):
@@ -35,11 +29,7 @@ class HealthEndpoint(_StatusEndpoint):
         path="/health",
         name="health",
         summary="Whether the daemon works",
-        schemas={
-            "Health": object_with(
-                {"status": string_enum(("ok", "degraded", "unhealthy")), "version": STRING}, _REASONS | _WARNINGS
-            )
-        },
+        schemas=named_schemas(Health),
         access=Access.UNCHECKED,
         fails_when="The tick is more than 5 s late.",
     )
@@ -57,7 +47,7 @@ class ReadyEndpoint(_StatusEndpoint):
         path="/ready",
         name="ready",
         summary="Whether the daemon accepts connections",
-        schemas={"Ready": object_with({"status": string_enum(("ready", "not ready"))}, _REASONS)},
+        schemas=named_schemas(Ready),
         access=Access.UNCHECKED,
         fails_when="A port is not open, events cannot be stored, or the daemon is shutting down.",
     )
@@ -67,32 +57,21 @@ class ReadyEndpoint(_StatusEndpoint):
         return send_json(request, status, body)
 
 
-def _stats_schema() -> Schema:
-    schema = fields_schema(STATS)
-    # Only the statistics of an opened file have this field, so it is not among the required ones.
-    schema["properties"]["file"] = schema_of(FileInfo, summary_of(FileInfo))
-    return schema
-
-
 class StatsEndpoint(_StatusEndpoint):
-    """Sends the counters that ``vizd.schema.daemon_stats`` lists."""
+    """Sends the counters of the daemon."""
 
     is_costly = False
     operation = Operation(
         path="/api/stats",
         name="stats",
         summary="Counters of the daemon, its clients and its publishers",
-        schemas={
-            "Stats": _stats_schema(),
-            "StatsClient": CLIENT_SCHEMA,
-            "StatsPublisher": fields_schema(PUBLISHER_FIELDS),
-        },
+        schemas=named_schemas(Stats, StatsClient, StatsPublisher),
     )
 
     def get(self, request: Request) -> bytes:
         stats = self.parts.stats()
         if self.parts.file is not None:
-            stats = stats | {"file": self.parts.file.fields()}
+            stats["file"] = self.parts.file.fields()
         return send_json(request, 200, stats)
 
 

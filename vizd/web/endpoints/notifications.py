@@ -1,22 +1,20 @@
 """``GET /api/notifications``: who was told what, and when; from the log and from the archive."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from twisted.web.server import Request
 
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.messages.fields import Format
-from vizd.messages.notifications import Account, Notification, is_below_critical
-from vizd.schema.messages import schema_of, summary_of
+from vizd.messages.notifications import Account, Notification, Notifications, is_below_critical
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import STRING, array, integer, object_with, ref, with_description
 from vizd.schema.shared import ALL_FORMATS
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_json
 from vizd.web.endpoints.incidents import account_of, incident_named
-from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts, incomplete_fields
 from vizd.web.query import FROM, TO
 
 __all__ = ["NotificationsEndpoint"]
@@ -39,19 +37,7 @@ class NotificationsEndpoint(ApiEndpoint[DaemonParts]):
         name="notifications",
         summary="The notifications that were sent, have failed, or were held back",
         parameters=(_INCIDENT, FROM, TO),
-        schemas={
-            "Notifications": object_with(
-                {"notifications": array(ref("Notification"))},
-                STALE
-                | INCOMPLETE
-                | {
-                    "not_recorded": with_description(array(STRING), "the incidents without a complete record"),
-                    "omitted": with_description(integer(), "the number of items that a limit has removed"),
-                    "remark": with_description(STRING, "says why items are missing, or why there are none"),
-                },
-            ),
-            "Notification": schema_of(Notification, summary_of(Notification)),
-        },
+        schemas=named_schemas(Notifications, Notification),
         refusals=(404,),
     )
 
@@ -82,11 +68,15 @@ class NotificationsEndpoint(ApiEndpoint[DaemonParts]):
         has_no_receivers = self.parts.file is None and not self.parts.deliveries.failures.receivers
         if has_no_receivers and not items and (name is None or not_recorded):
             remarks.append(_NO_RECEIVERS)
-        optional = {"not_recorded": not_recorded, "omitted": omitted, "remark": " ".join(remarks)}
-        answer: dict[str, Any] = {"notifications": items[-MAX_ITEMS:]}
-        answer |= {field: value for field, value in optional.items() if value}
-        answer |= incomplete_fields(from_ms or 0, complete_from_ms)
-        return send_json(request, 200, self.parts.stale_field() | answer)
+        answer: Notifications = {"notifications": items[-MAX_ITEMS:]}
+        if not_recorded:
+            answer["not_recorded"] = [listed_id for listed_id in not_recorded if listed_id is not None]
+        if omitted:
+            answer["omitted"] = omitted
+        if remark := " ".join(remarks):
+            answer["remark"] = remark
+        limits = self.parts.stale_field() | incomplete_fields(from_ms or 0, complete_from_ms)
+        return send_json(request, 200, {**answer, **limits})
 
     def _account_named(self, name: str) -> tuple[str | None, Account]:
         """Return the id and the account of an incident, or of the one that contains it.

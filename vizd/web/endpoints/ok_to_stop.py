@@ -10,7 +10,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.diagnosis.incidents.stop_answers import StopAnswers
 from vizd.messages.stops import OkToStop, OpenShards
-from vizd.schema.messages import schema_of, summary_of
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array
 from vizd.web.admission import Refused
@@ -109,7 +109,7 @@ class OkToStopEndpoint(_RollCallEndpoint):
         name="okToStop",
         summary="Whether some nodes may be stopped now without an outage",
         parameters=(_NODES,),
-        schemas={"OkToStop": schema_of(OkToStop, summary_of(OkToStop))},
+        schemas=named_schemas(OkToStop),
         refusals=(404, 503),
     )
 
@@ -127,7 +127,7 @@ class OpenShardsEndpoint(_RollCallEndpoint):
         name="openShards",
         summary="The shards in use, and those that one node has open",
         parameters=(_NODE,),
-        schemas={"OpenShards": schema_of(OpenShards, summary_of(OpenShards))},
+        schemas=named_schemas(OpenShards),
         refusals=(404, 503),
     )
 

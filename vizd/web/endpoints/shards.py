@@ -14,20 +14,19 @@ from itertools import chain
 from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.diagnosis.verdicts.shard_table import ShardStorage, ShardTable
-from vizd.diagnosis.verdicts.status import ShardStatus
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import PageLimits, WindowContents
-from vizd.schema.messages import schema_of
+from vizd.messages.statuses import Shards
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import COUNT, NUMBER, U32, Schema, array, nullable, object_with, timestamp, with_description
+from vizd.schema.shared import ALL_FORMATS
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts, incomplete_fields
 from vizd.web.query import AT, SHARDS
 from vizd.web.read_slots import ReadSlots, SharedReads
 from vizd.web.responses import PacedResponse, json_items, with_fields, write_slices
 from vizd.web.scheduling import Urgency
-from vizd.web.stream_parts import UNRECORDED
 
 __all__ = ["ShardsEndpoint"]
 
@@ -44,36 +43,6 @@ _ROWS_PER_SLICE = 50
 _SHARDS = replace(SHARDS, description="only these shards")
 
 
-def _schema() -> Schema:
-    measured = {
-        "fsync_p99_ms": with_description(nullable(COUNT), "p99 of the fsyncs, in milliseconds; null: none in the span"),
-        "stalls": with_description(nullable(COUNT), "`L0Stall` events; null: nothing is known about the storage"),
-        "heat": with_description(nullable(NUMBER), "the highest `SlotHeat`; null: none in the span"),
-        "reads_per_s": with_description(
-            nullable(NUMBER), "of a shard: that of all replicas; null: not counted, or down"
-        ),
-        "writes_per_s": with_description(
-            nullable(NUMBER), "of a shard: its highest replica; null: not counted, or down"
-        ),
-    }
-    pressure = with_description(nullable(NUMBER), "the highest write pressure; null: none in the span")
-    replicas = array(object_with({"node": U32, **measured, "pressure": pressure}))
-    shard = {
-        **schema_of(ShardStatus)["properties"],
-        "elections": with_description(COUNT, "elections since `elections_from_ms`, without the shard's first one"),
-        **measured,
-        # This replaces the plain list of nodes in the status.
-        "replicas": replicas,
-    }
-    answer = {
-        "from_ms": timestamp("the start of the span that the measurements cover"),
-        "to_ms": timestamp("the end of that span"),
-        "elections_from_ms": timestamp("since when elections are counted"),
-        "shards": array(object_with(shard)),
-    }
-    return object_with(answer, STALE | INCOMPLETE | UNRECORDED)
-
-
 class ShardsEndpoint(PacedEndpoint[DaemonParts]):
     """Sends a row for each shard, now or at an earlier time."""
 
@@ -84,7 +53,7 @@ class ShardsEndpoint(PacedEndpoint[DaemonParts]):
         name="shards",
         summary="Each shard with its elections and the measurements of its replicas",
         parameters=(AT, _SHARDS),
-        schemas={"Shards": _schema()},
+        schemas=named_schemas(Shards, formats=ALL_FORMATS),
         refusals=(410, 503),
     )
 

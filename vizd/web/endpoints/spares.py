@@ -6,7 +6,7 @@ from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.verdicts.stops.spares import count_spares, visible_voters
 from vizd.diagnosis.verdicts.stops.stop_judge import unopened_replicas
 from vizd.messages.stops import Spares
-from vizd.schema.messages import schema_of, summary_of
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation
 from vizd.stream.encoding import JSON
 from vizd.web.query import AT, Query
@@ -28,7 +28,7 @@ class SparesEndpoint(SlicedEndpoint):
         name="spares",
         summary="How many replicas of the shards work, and which shards have none to spare",
         parameters=(AT,),
-        schemas={"Spares": schema_of(Spares, summary_of(Spares))},
+        schemas=named_schemas(Spares),
     )
     _key: object = None
     _body = b""

@@ -16,32 +16,21 @@ from vizd.diagnosis.verdicts.status_history import Omission
 from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.window import Position
 from vizd.events.selection import IdSelection
-from vizd.schema.messages import schema_of
+from vizd.messages import statuses as declared
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import (
-    BOOLEAN,
-    COUNT,
-    POSITION,
-    U32,
-    array,
-    integer,
-    object_with,
-    ref,
-    timestamp,
-    with_description,
-)
+from vizd.schema.shared import ALL_FORMATS
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts, incomplete_fields
 from vizd.web.query import AT, FILTER, FROM, TO, Query, instant, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, last_fields, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 from vizd.web.sliced_endpoint import SlicedEndpoint
-from vizd.web.stream_parts import OUTSIDE, UNRECORDED
 
 __all__ = ["ClusterEndpoint", "StateEndpoint"]
 
@@ -63,16 +52,6 @@ _AROUND = replace(
     instant("around"),
     description="with `from`: if shards have changed very often, only their changes near this time and the newest ones",
 )
-_OMITTED = object_with(
-    {
-        "index": with_description(COUNT, "the number of items of `statuses` before the omission"),
-        "from_ms": timestamp("the time of the first omitted change"),
-        "to_ms": timestamp("the time of the last one"),
-        "write_counts": with_description(
-            array(array(COUNT)), "each a time, and the number of shards without writes, at risk, and not known"
-        ),
-    }
-)
 
 
 class ClusterEndpoint(SlicedEndpoint):
@@ -85,27 +64,7 @@ class ClusterEndpoint(SlicedEndpoint):
         name="cluster",
         summary="The status of each node and the leader of each shard, now or over time",
         parameters=(FROM, TO, _AFTER, _AROUND),
-        schemas={
-            "Cluster": object_with(
-                {
-                    "change": with_description(integer(), "identifies the newest change, for `after`"),
-                    "statuses": with_description(
-                        array({"oneOf": [ref("NodeStatus"), ref("ShardStatus")]}),
-                        "in order: a later item replaces earlier items of the same node or shard",
-                    ),
-                },
-                STALE
-                | OUTSIDE
-                | UNRECORDED
-                | INCOMPLETE
-                | {
-                    "at_ms": timestamp("only with `to`: that time, or the end of the log if that is earlier"),
-                    "omitted": with_description(array(_OMITTED), "only with `around`"),
-                },
-            ),
-            "NodeStatus": schema_of(NodeStatus),
-            "ShardStatus": schema_of(ShardStatus),
-        },
+        schemas=named_schemas(declared.Cluster, declared.NodeStatus, declared.ShardStatus, formats=ALL_FORMATS),
     )
 
     def described_range(self, query: Query) -> tuple[int | None, int | None] | None:
@@ -181,23 +140,7 @@ class StateEndpoint(PacedEndpoint[DaemonParts]):
         name="state",
         summary="The newest event of each key, now or at an earlier time",
         parameters=(AT, *FILTER),
-        schemas={
-            "State": object_with(
-                {
-                    "at": timestamp("the time of the state"),
-                    "position": POSITION,
-                    "events": with_description(array(ref("Event")), "first transitions, then phases, then gauges"),
-                    "nodes": with_description(array(ref("NodeStatus")), "the status of each node"),
-                    "shards": with_description(array(ref("ShardStatus")), "the status of each shard"),
-                    "unknown": with_description(array(U32), "nodes that had no open stream at that time"),
-                    "truncated": with_description(
-                        BOOLEAN, "true: there were more keys or statuses than the daemon keeps"
-                    ),
-                },
-                STALE | UNRECORDED,
-                description="the newest event of each key",
-            ),
-        },
+        schemas=named_schemas(declared.State),
         refusals=(410, 503),
     )
 

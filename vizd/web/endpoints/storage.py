@@ -1,6 +1,6 @@
 """``GET /api/storage``, ``/api/storage/fsyncs`` and ``/api/storage/heat``: what the storage engines did over time.
 
-``vizd.diagnosis.engines`` computes the answers, and ``vizd.schema.storage`` has their schemas.
+``vizd.diagnosis.engines`` computes the answers.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -16,20 +16,21 @@ from vizd.diagnosis.engines.lanes import KINDS, Lanes
 from vizd.diagnosis.engines.outages import OutageReader
 from vizd.eventlog.window import PageLimits
 from vizd.events.selection import split_list
+from vizd.messages.storage import Storage, StorageFsyncs, StorageHeat
+from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import array, object_with, string_enum
-from vizd.schema.storage import FSYNCS_FIELDS, HEAT_FIELDS, LANES_FIELDS
+from vizd.schema.schema import array, string_enum
+from vizd.schema.shared import ALL_FORMATS
 from vizd.state.packed_history import TimeRange
 from vizd.state.timeline.steps import Steps
 from vizd.stream.filter import Filter
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts, incomplete_fields
 from vizd.web.query import AT, FROM, NODES, SHARDS, TO, InvalidParameter, Query, invalid_value, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, write_slices
 from vizd.web.scheduling import Urgency
 from vizd.web.sliced_endpoint import SharedEndpoint
-from vizd.web.stream_parts import OUTSIDE, UNRECORDED
 
 __all__ = ["FsyncsEndpoint", "HeatEndpoint", "StorageEndpoint"]
 
@@ -77,7 +78,6 @@ _STEP = number(
 _METRIC = Parameter(
     "metric", string_enum((OPERATIONS, FSYNCS)), "default: `operations` if the nodes count them", _parse_metric
 )
-_OPTIONAL = STALE | OUTSIDE | UNRECORDED | INCOMPLETE
 
 
 class StorageEndpoint(SharedEndpoint):
@@ -89,7 +89,7 @@ class StorageEndpoint(SharedEndpoint):
         name="storage",
         summary="Flushes, compactions and stalls, each from its start to its end",
         parameters=(FROM, TO, _NODES, _SHARDS, _KINDS, AT, _LIMIT),
-        schemas={"Storage": object_with(LANES_FIELDS, _OPTIONAL)},
+        schemas=named_schemas(Storage, formats=ALL_FORMATS),
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
@@ -123,7 +123,7 @@ class HeatEndpoint(SharedEndpoint):
         name="storageHeat",
         summary="The operations or fsyncs of each shard over time, and when it took no writes",
         parameters=(FROM, TO, _STEP, _SHARDS, _METRIC),
-        schemas={"StorageHeat": object_with(HEAT_FIELDS, _OPTIONAL)},
+        schemas=named_schemas(StorageHeat, formats=ALL_FORMATS),
     )
 
     def __init__(self, parts: DaemonParts) -> None:
@@ -156,7 +156,7 @@ class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
         name="storageFsyncs",
         summary="Histograms of the fsync durations in equal time steps",
         parameters=(FROM, TO, _STEP, _NODES, _SHARD),
-        schemas={"StorageFsyncs": object_with(FSYNCS_FIELDS, _OPTIONAL)},
+        schemas=named_schemas(StorageFsyncs, formats=ALL_FORMATS),
         refusals=(503,),
     )
 

@@ -2,7 +2,6 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterator
-from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import DeferredList
@@ -10,6 +9,7 @@ from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import LoopingCall
 
 from vizd.eventlog.interfaces import ILog
+from vizd.messages.daemon import StatsClient
 from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused
 from vizd.web.websocket.client_waker import ClientWaker
@@ -82,7 +82,7 @@ class Clients(Service):
         """Return the encoding and the lag in milliseconds of each client."""
         return ((client.encoding, client.lag_ms()) for client in self._clients)
 
-    def stats_fields(self) -> list[dict[str, Any]]:
+    def stats_fields(self) -> list[StatsClient]:
         """Return the values of each client for ``/api/stats``."""
         return [client.stats_fields() for client in self._clients]
 

@@ -1,11 +1,12 @@
 """A WebSocket client as ``Clients`` and ``ClientWaker`` see it. An error in one must not affect the others."""
 
 from collections.abc import Callable, Iterable
-from typing import Any, Protocol
+from typing import Protocol
 
 from twisted.internet.defer import Deferred
 from twisted.logger import Logger
 
+from vizd.messages.daemon import StatsClient
 from vizd.stream.traffic import Traffic
 
 __all__ = ["ConnectedClient", "abort_after_error", "call_each"]
@@ -26,7 +27,7 @@ class ConnectedClient(Protocol):
     def add_traffic_to(self, traffic: Traffic) -> None:
         """Add the traffic of this client to ``traffic``."""
 
-    def stats_fields(self) -> dict[str, Any]:
+    def stats_fields(self) -> StatsClient:
         """Return the values of this client for ``/api/stats``."""
 
     def wake(self) -> None:

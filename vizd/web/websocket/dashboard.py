@@ -12,7 +12,7 @@ there are no more or the socket is full. Then it waits for one of these:
 
 from collections.abc import Callable
 from enum import Enum, auto
-from typing import Any, NamedTuple, Protocol
+from typing import NamedTuple, Protocol, cast
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.interfaces import IDelayedCall
@@ -21,6 +21,7 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd import __version__
+from vizd.messages.daemon import StatsClient
 from vizd.messages.websocket import Connected
 from vizd.stream.frames import Frame
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION
@@ -400,8 +401,8 @@ class Dashboard:
     def add_traffic_to(self, traffic: Traffic) -> None:
         self._session.add_traffic_to(traffic)
 
-    def stats_fields(self) -> dict[str, Any]:
-        return {"peer": self._peer, **self._session.stats_fields()}
+    def stats_fields(self) -> StatsClient:
+        return cast(StatsClient, {"peer": self._peer, **self._session.stats_fields()})
 
     def wake(self) -> None:
         self._send_frames()
