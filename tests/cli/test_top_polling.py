@@ -73,7 +73,7 @@ class PollingTests(SynchronousTestCase):
         self.assertRegex(self.top.model.request_error, "/api/timeline refused the request with status 404")
 
     def test_json_of_another_shape_ends_the_polling(self) -> None:
-        self.prepare(coverage=[{}])
+        self.prepare(coverage=[b"{}"])
         with self.assertRaisesRegex(DaemonError, "not understood"):
             self.poll(self.top.read_nodes)
 

@@ -616,8 +616,8 @@ class RareAnswerTests(VizctlCase):
         self.assertIn("invalid message", self.trouble("--url", daemon.url, "top", "--json"))
 
     def test_top_ends_if_it_does_not_understand_a_polled_answer(self) -> None:
-        daemon = ScriptedDaemon(self, [{"type": "connected", "version": ""}], cluster=[{}])
-        self.assertIn("an answer is not understood", self.trouble("--url", daemon.url, "top", "--json", "--once"))
+        daemon = ScriptedDaemon(self, [{"type": "connected", "version": ""}], cluster=[b"{}"])
+        self.assertIn("the answer is not understood", self.trouble("--url", daemon.url, "top", "--json", "--once"))
 
     def test_without_a_command_the_help_is_printed(self) -> None:
         self.assertRegex(self.vizctl(status=2).stderr, r"(?s)^Usage: vizctl .*\n  history ")
