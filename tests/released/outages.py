@@ -41,7 +41,7 @@ PUBLIC_URL = "http://vizd.example"
 WATCHED_SHARDS = (100, 101)
 """The nodes that publish do not have these."""
 SETTLE_S = 20
-"""In this time, the daemons find all that the open outage has caused. An earlier acknowledgement would lapse."""
+"""In this time, the daemons find all that the open outage has caused. An earlier acknowledgement would expire."""
 INCIDENT_KEYS = ("id", "cause", "severity", "open", "from_ms", "to_ms", "nodes", "shards", "impact", "archived")
 STATUS_KEYS = ("node", "name", "verdict", "watched", "shard", "leader", "term", "writes", "replicas")
 ACTION_KEYS = ("at_ms", "kind", "by")

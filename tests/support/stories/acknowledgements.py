@@ -42,7 +42,7 @@ def find_needless_reminders(story: Story, outcome: Outcome) -> Iterator[str]:
                 yield f"a reminder at {told.at_s:g} s ignores the acknowledgement of {each.at_s:g} s"
         if len(_messages_about(each, outcome)) > 1:
             yield f"the chat gets the acknowledgement of {each.at_s:g} s twice"
-        is_early = each.has_lapsed and each.ended_s < _expiry_s(story, each)
+        is_early = each.has_expired and each.ended_s < _expiry_s(story, each)
         if is_early and not _may_be_worse(story, outcome, each.ended_s):
             yield f"the acknowledgement of {each.at_s:g} s ends at {each.ended_s:g} s, although nothing is worse"
 

@@ -64,4 +64,4 @@ class Operators:
             shown = incidents.get(open_id).acknowledgement
         if shown is None or shown.note != acknowledged.note:
             acknowledged.ended_s = now_s
-            acknowledged.has_lapsed = open_id is not None and shown is None
+            acknowledged.has_expired = open_id is not None and shown is None

@@ -104,14 +104,14 @@ class Acknowledged:
     """An acknowledgement, for as long as the daemon has shown it.
 
     :ivar joined_s: by the id of its incident, 0; and by the id of each one that this has joined, the time of that.
-    :ivar has_lapsed: it has ended while its incident was open, and was not replaced.
+    :ivar has_expired: it has ended while its incident was open, and was not replaced.
     """
 
     note: str
     at_s: float
     joined_s: dict[str, float]
     ended_s: float = math.inf
-    has_lapsed: bool = False
+    has_expired: bool = False
 
 
 @dataclass

@@ -11,13 +11,13 @@ from vizd.diagnosis.findings.finding import Finding
 from vizd.diagnosis.findings.recurrence import Recurrence
 from vizd.eventlog.window import Position
 
-__all__ = ["LAPSED", "OVER", "SETTLING_MS", "Case", "CaseChange"]
+__all__ = ["OVER", "REPORT_EXPIRED", "SETTLING_MS", "Case", "CaseChange"]
 
 # How a problem has ended.
 OVER = "over"
 """The rule has reported that the condition no longer holds."""
-LAPSED = "lapsed"
-"""The rule has not reported the condition again in time."""
+REPORT_EXPIRED = "lapsed"
+"""The rule has not reported the condition again in time. Keyframes store this value."""
 
 _MAX_POSITIONS = 4
 """As its evidence, a case keeps this many of the first positions that show it in the log, and as many of the last."""
@@ -39,7 +39,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar detail: the text of the finding.
     :ivar conclusive: no missing events could contradict the finding. Once this is false, it stays false.
     :ivar witnesses: nodes whose events could contradict the finding.
-    :ivar lapses_ms: the case ends at this time, unless the rule reports the condition again; ``None``: no limit.
+    :ivar expires_ms: the case ends at this time, unless the rule reports the condition again; ``None``: no limit.
     :ivar ceased_ms: when the condition ceased to hold; ``None``: it holds.
     :ivar first: the positions in the log after the first windows that show the condition.
     :ivar last: the positions after the last such windows; empty until ``first`` is full.
@@ -61,7 +61,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     detail: str = ""
     conclusive: bool = True
     witnesses: frozenset[int] = frozenset()
-    lapses_ms: int | None = None
+    expires_ms: int | None = None
     ceased_ms: int | None = None
     first: list[Position] = []
     last: list[Position] = []
@@ -108,7 +108,7 @@ class CaseChange(NamedTuple):
 
     :ivar case: the case of the problem. It is no copy, and so shows its newest state.
     :ivar ended_ms: when the problem ended; ``None``: it lasts.
-    :ivar end: ``OVER`` or ``LAPSED``. It is empty while the problem lasts, and if the case was closed without a
+    :ivar end: ``OVER`` or ``REPORT_EXPIRED``. It is empty while the problem lasts, and if the case was closed without a
         recovery, as when its node dies.
     """
 

@@ -6,11 +6,12 @@ A ``Case`` starts when the rule reports the condition for a subject. It is then 
 - *Waiting*: it has, but the rule has too many open findings.
 - *Open*: the case has a finding.
 
-A waiting or open case is a *problem*. A case is removed when its condition ends or lapses, or the rule closes it. After
-the end of its condition, an open case first stays for ``closes_after_ms``, and continues if the condition returns.
+A waiting or open case is a *problem*. A case is removed when its condition ends or expires, or the rule closes it.
+After the end of its condition, an open case first stays for ``closes_after_ms``, and continues if the condition
+returns.
 
-A case is *paused* while the daemon has interrupted a stream that it rests on. It then neither opens, lapses, nor closes
-for lack of evidence. One about a node continues when the node reconnects, and is removed if the node does not.
+A case is *paused* while the daemon has interrupted a stream that it rests on. It then neither opens, expires, nor
+closes for lack of evidence. One about a node continues when the node reconnects, and is removed if the node does not.
 
 If the times of a rule add up, each case has a ``Recurrence``. That outlasts the case, and the next one continues it.
 
@@ -23,7 +24,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from vizd.diagnosis.findings.case import LAPSED, OVER, SETTLING_MS, Case, CaseChange
+from vizd.diagnosis.findings.case import OVER, REPORT_EXPIRED, SETTLING_MS, Case, CaseChange
 from vizd.diagnosis.findings.finding import Finding, FindingStore
 from vizd.diagnosis.findings.recurrence import Recurrence
 from vizd.diagnosis.findings.schedule import Schedule
@@ -139,7 +140,7 @@ class Cases:
         conclusive: bool = True,
         since_ms: int | None = None,
         cause_ms: int | None = None,
-        lapses_after_ms: int | None = None,
+        expires_after_ms: int | None = None,
         evidence: Iterable[Position] = (),
     ) -> None:
         """Report that the condition holds for a subject. A new subject is ignored if there are ``MAX_SUBJECTS``.
@@ -153,7 +154,7 @@ class Cases:
         :param since_ms: when the condition started to hold, for a new case; default: now.
         :param cause_ms: when the fault probably began, if that was before ``since_ms``. The wait for a finding does not
             start earlier, but a fault that is noticed late each time adds up with its whole length.
-        :param lapses_after_ms: the case ends after this time unless the condition is reported again; default: it ends
+        :param expires_after_ms: the case ends after this time unless the condition is reported again; default: it ends
             with ``end_condition``.
         :param evidence: positions after earlier windows that show the condition, in order. Only the first report of a
             case uses them.
@@ -188,7 +189,7 @@ class Cases:
         case.seen_ms = time.now_ms
         case.conclusive = case.conclusive and conclusive
         case.witnesses = frozenset(witnesses)
-        case.lapses_ms = None if lapses_after_ms is None else time.now_ms + lapses_after_ms
+        case.expires_ms = None if expires_after_ms is None else time.now_ms + expires_after_ms
         self._changed[key] = case
 
     def _continue_case(self, case: Case, since_ms: int, witnessed_from_ms: int) -> None:
@@ -377,8 +378,8 @@ class Cases:
 
     def _renew(self, case: Case, now_ms: int) -> None:
         """Take a condition as reported just now, because the daemon has not been receiving its reports."""
-        if case.lapses_ms is not None:
-            case.lapses_ms += now_ms - case.seen_ms
+        if case.expires_ms is not None:
+            case.expires_ms += now_ms - case.seen_ms
         case.seen_ms = now_ms
         self._changed[case.key] = case
 
@@ -406,15 +407,15 @@ class Cases:
             return
         if case.is_paused:
             return
-        if case.lapses_ms is not None:
+        if case.expires_ms is not None:
             # A frozen daemon keeps its streams, and reads their reports only after it has continued.
-            was_due_in_pause = self._cluster.time.pause.has_missed(case.lapses_ms)
+            was_due_in_pause = self._cluster.time.pause.has_missed(case.expires_ms)
             if was_due_in_pause and case.finding is not None and "node" in case.subject:
                 self._renew(case, now_ms)
-            if now_ms >= case.lapses_ms:
-                self._remove_case(case, case.seen_ms, LAPSED)
+            if now_ms >= case.expires_ms:
+                self._remove_case(case, case.seen_ms, REPORT_EXPIRED)
                 return
-            self._schedule_check(case, case.lapses_ms)
+            self._schedule_check(case, case.expires_ms)
         if case.finding is not None:
             self._update_finding(case, case.finding, now_ms)
         elif case.key not in self._waiting:
@@ -488,7 +489,7 @@ class Cases:
         """Remove a case, and close its finding.
 
         :param last_ms: until when its condition held.
-        :param end: ``OVER`` or ``LAPSED``; empty: there was no recovery.
+        :param end: ``OVER`` or ``REPORT_EXPIRED``; empty: there was no recovery.
         """
         ended_ms = max(last_ms, case.since_ms)
         is_problem = case.key in self._open or case.key in self._waiting

@@ -91,7 +91,7 @@ class Wording:
     :ivar ended_rest: the sentence after ``ended``; empty: none.
     :ivar began: the line in the history of an incident for the start of the problem; empty: the same as ``ended``.
     :ivar over: the line for an end that the rule has reported with ``Cases.end_condition``; empty: none.
-    :ivar lapsed: the line for the last report of a problem that was not reported again; empty: none.
+    :ivar expired: the line for the last report of a problem that was not reported again; empty: none.
     """
 
     title: str
@@ -101,7 +101,7 @@ class Wording:
     ended_rest: str = ""
     began: str = ""
     over: str = ""
-    lapsed: str = ""
+    expired: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -84,7 +84,7 @@ class Acknowledgement:
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """One thing that an operator has done, or the lapse of an acknowledgement.
+    """One thing that an operator has done, or the end of an acknowledgement.
 
     :ivar silence_id: that of the silence that it is about; else empty.
     """

@@ -112,8 +112,8 @@ def _has_done_harm(problem: Finding, incidents: Incidents) -> bool:
 
 def _has_awaited_start(problem: Finding, cluster: Cluster) -> bool:
     """Return whether an address could not be watched only until its node had started."""
-    has_lapsed = problem.changed_ms > problem.last_ms
-    if problem.rule != WatchFailing.name or problem.open or has_lapsed:
+    has_expired = problem.changed_ms > problem.last_ms
+    if problem.rule != WatchFailing.name or problem.open or has_expired:
         return False
     first_seen_ms = (cluster.coverage.first_seen_ms(node) or 0 for node in cluster.coverage)
     return any(abs(problem.last_ms - seen_ms) <= _FIRST_ANSWER_MS for seen_ms in first_seen_ms)

@@ -76,9 +76,9 @@ def _last_event_ms(finding: Finding, case: Case | None) -> int:
     """Return when the last of the events has happened after which a finding stays open."""
     if case is not None:
         return case.seen_ms
-    # A finding that has lapsed ends with its last event. One that something else has closed ends with that.
-    has_lapsed = not finding.open and finding.changed_ms > finding.last_ms
-    if has_lapsed or not finding.positions:
+    # A finding that has expired ends with its last event. One that something else has closed ends with that.
+    has_expired = not finding.open and finding.changed_ms > finding.last_ms
+    if has_expired or not finding.positions:
         return finding.last_ms
     return finding.positions[-1].end_ms or finding.last_ms
 

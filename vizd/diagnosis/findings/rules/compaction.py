@@ -21,7 +21,7 @@ __all__ = ["CompactionUnfinished", "CompactionFailing"]
 
 _MAX_POSITIONS = 4
 """At most this many starts of compactions are kept as evidence, because a finding shows only a few positions."""
-_LAPSES_AFTER_MS = 600_000
+_EXPIRES_AFTER_MS = 600_000
 """A finding about failures closes if no compaction starts for this time. A shorter time would split slow retries into
 several findings."""
 
@@ -77,7 +77,7 @@ class CompactionFailing(Rule):
     )
     opens_when = "Compactions of one level of an engine have failed `times` times in a row."
     closes_when = (
-        f"A compaction finishes; or none starts for {duration_text(_LAPSES_AFTER_MS)}; or the node restarts, leaves or"
+        f"A compaction finishes; or none starts for {duration_text(_EXPIRES_AFTER_MS)}; or the node restarts, leaves or"
         " dies."
     )
     limitations = "A compaction counts as failed if it starts again without a `Finish` event. That event may be lost."
@@ -124,7 +124,7 @@ class CompactionFailing(Rule):
             f"Compactions of {_level_text(self.cluster, event)} fail: {attempts.failed} in a row did not finish.",
             witnesses=(event.node,),
             since_ms=attempts.first_ms,
-            lapses_after_ms=_LAPSES_AFTER_MS,
+            expires_after_ms=_EXPIRES_AFTER_MS,
             evidence=earlier_starts,
         )
 

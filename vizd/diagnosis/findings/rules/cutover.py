@@ -17,7 +17,7 @@ from vizd.eventlog.window import Position
 
 __all__ = ["CutoverWithoutSnapshot"]
 
-_LAPSES_AFTER_MS = 600_000
+_EXPIRES_AFTER_MS = 600_000
 """No event shows that the data was repaired. So the finding closes after this time, in which an operator can see it."""
 _LATE_MS = 5_000
 """An event that arrives this late has waited in the buffer of its node."""
@@ -67,7 +67,8 @@ class CutoverWithoutSnapshot(Rule):
         " after it."
     )
     closes_when = (
-        f"The end of the snapshot is reported, the shard moves again, or {duration_text(_LAPSES_AFTER_MS)} have passed."
+        f"The end of the snapshot is reported, the shard moves again, or {duration_text(_EXPIRES_AFTER_MS)} have"
+        " passed."
     )
     limitations = (
         "A move is not checked if only its cutover was reported, or if the daemon paused during it and a replica's"
@@ -141,7 +142,7 @@ class CutoverWithoutSnapshot(Rule):
             {"shard": shard},
             f"Shard {shard} was cut over before its snapshot was done.",
             conclusive=self.cluster.has_all_events(move.reporters, move.since_ms),
-            lapses_after_ms=_LAPSES_AFTER_MS,
+            expires_after_ms=_EXPIRES_AFTER_MS,
             evidence=(move.position,),
         )
 

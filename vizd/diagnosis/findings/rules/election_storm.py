@@ -57,7 +57,7 @@ class ElectionStorm(Rule):
         ended="{shard} had repeated elections",
         rest="<[its|their] last {count} elections were within {time}|>",
         began="the repeated elections of {shard} began",
-        lapsed="the last of the repeated elections of {shard} ended",
+        expired="the last of the repeated elections of {shard} ended",
     )
     advice = Guidance(
         action="Check the network, CPU and disks of the replicas of {shard}: heartbeats may arrive late.",
@@ -139,6 +139,6 @@ class ElectionStorm(Rule):
             values=values,
             conclusive=self.cluster.has_all_events((event.node,), now_ms - within_ms),
             since_ms=first_ms,
-            lapses_after_ms=within_ms,
+            expires_after_ms=within_ms,
             evidence=[election.position for election in elections],
         )

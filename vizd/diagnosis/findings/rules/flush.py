@@ -12,7 +12,7 @@ from vizd.diagnosis.verdicts.storage.spans import FLUSH_MS, SpanChange
 
 __all__ = ["FlushUnfinished"]
 
-_LAPSES_AFTER_MS = 120_000
+_EXPIRES_AFTER_MS = 120_000
 """A later flush shows that the disk works, but brings no key back. The finding then stays for so long, to be seen."""
 
 
@@ -46,7 +46,7 @@ class FlushUnfinished(Rule):
     )
     closes_when = (
         "The flush completes after all, which shows that no keys are lost. The finding also closes"
-        f" {duration_text(_LAPSES_AFTER_MS)} after a later flush has completed, or when the node restarts, leaves or"
+        f" {duration_text(_EXPIRES_AFTER_MS)} after a later flush has completed, or when the node restarts, leaves or"
         " dies. In these cases, keys may be lost."
     )
     limitations = (
@@ -73,7 +73,7 @@ class FlushUnfinished(Rule):
         has_others = any(flush.span.end == FAILED for flush in self.cluster.spans.of_engine(span.engine, FLUSH))
         if was_overdue and not has_others:
             self.cases.end_condition(span.engine_subject)
-        elif case.lapses_ms is None and case.ceased_ms is None:
+        elif case.expires_ms is None and case.ceased_ms is None:
             self._report(span)
 
     def _report(self, span: Span) -> None:
@@ -86,7 +86,7 @@ class FlushUnfinished(Rule):
             f"A flush of {where} started and did not finish. If it has failed, its acknowledged keys are lost there.",
             witnesses=(span.node,),
             since_ms=span.known_ms,
-            lapses_after_ms=_LAPSES_AFTER_MS if works_again else None,
+            expires_after_ms=_EXPIRES_AFTER_MS if works_again else None,
         )
 
     def process_node_end(self, node: int, reason: str) -> None:

@@ -17,9 +17,9 @@ __all__ = ["FsyncStopped", "SlowFsync"]
 _MAX_READ_S = 10
 """If the log has paused, only this many seconds before its next window are checked, which limits the work."""
 _MAX_PAUSE_MS = 5_000
-"""A case without a finding lapses after this time without a slow fsync. The default of ``after_s`` is longer, so that a
-single slow fsync opens no finding by default."""
-_LAPSES_AFTER_MS = 60_000
+"""A case without a finding expires after this time without a slow fsync. The default of ``after_s`` is longer, so that
+a single slow fsync opens no finding by default."""
+_EXPIRES_AFTER_MS = 60_000
 """A finding closes if the node has no fsync at all for this time. So it outlasts a short pause of the writes."""
 
 
@@ -148,7 +148,7 @@ class SlowFsync(NodeRule):
     )
     closes_when = (
         f"The p99 stays at or below `objective_ms` for {duration_text(closes_after_ms)}; or there is no fsync for"
-        f" {duration_text(_LAPSES_AFTER_MS)}."
+        f" {duration_text(_EXPIRES_AFTER_MS)}."
     )
     limitations = "The percentiles are computed from bins, and can be wrong by up to 1/16."
     kinds = ("Lsm.DiskProbe",)
@@ -178,7 +178,7 @@ class SlowFsync(NodeRule):
             self.cases.end_condition({"node": node})
         else:
             detail = f"Fsyncs of {self.cluster.node_text(node)} are slow: the probe of its disk took {probe_ms:,} ms."
-            self.cases.report_condition({"node": node}, detail, witnesses=(node,), lapses_after_ms=pause_ms)
+            self.cases.report_condition({"node": node}, detail, witnesses=(node,), expires_after_ms=pause_ms)
 
     def process_second(self) -> None:
         second = self.cluster.time.second
@@ -208,13 +208,13 @@ class SlowFsync(NodeRule):
         if p99_ms <= objective_ms:
             self.cases.end_condition(subject)
             return
-        lapses_after_ms = _LAPSES_AFTER_MS if self.cases.is_problem(subject) else _MAX_PAUSE_MS
+        expires_after_ms = _EXPIRES_AFTER_MS if self.cases.is_problem(subject) else _MAX_PAUSE_MS
         self.cases.report_condition(
             subject,
             f"Fsyncs of {self.cluster.node_text(node)} are slow: 1% of them take {p99_ms} ms or longer.",
             values=self._coinciding_compaction(node) | {"p99": f"{p99_ms} ms"},
             witnesses=(node,),
-            lapses_after_ms=lapses_after_ms,
+            expires_after_ms=expires_after_ms,
         )
 
     def _coinciding_compaction(self, node: int) -> dict[str, str]:

@@ -20,7 +20,7 @@ _MAX_BACKLOG_MS = 120_000
 """An engine that ends more writes than before works off a backlog, for at most this time. It always has one open."""
 _TOGETHER_MS = 10_000
 """Losses that would be confirmed within this time are reported together, so that the message names all shards."""
-_LAPSES_AFTER_MS = 120_000
+_EXPIRES_AFTER_MS = 120_000
 """No event shows that the keys are back. The finding stays for so long, to be seen."""
 
 
@@ -87,7 +87,7 @@ class WritesLost(Rule):
         " still higher than before the overdue writes."
     )
     closes_when = (
-        f"After {duration_text(_LAPSES_AFTER_MS)}, even if the keys are still missing. The finding closes earlier if"
+        f"After {duration_text(_EXPIRES_AFTER_MS)}, even if the keys are still missing. The finding closes earlier if"
         " the writes end after all. Then none is lost, and the incident says that they hung."
     )
     limitations = (
@@ -173,5 +173,5 @@ class WritesLost(Rule):
                 subject_of(engine),
                 f"Writes to {cluster.engine_text(engine)} never ended, although later ones did. They may be lost.",
                 since_ms=counts.overdue_ms - _NOTICED_MS,
-                lapses_after_ms=_LAPSES_AFTER_MS,
+                expires_after_ms=_EXPIRES_AFTER_MS,
             )

@@ -24,10 +24,10 @@ __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 
 _MAX_EARLIER_REPORTERS = 100
 """The most reporters of a suspicion that are kept beside the newest one, to limit the memory in a large cluster."""
-_MIN_LOOP_LAPSE_MS = 25_000
+_MIN_LOOP_EXPIRY_MS = 25_000
 """A restart loop lasts at least this long after its last restart. That is less than an incident waits before it ends,
 so the finding about a quick loop does not prolong the incident about its crashes."""
-_MAX_LOOP_LAPSE_MS = 600_000
+_MAX_LOOP_EXPIRY_MS = 600_000
 """A restart loop lasts at most this long after its last restart: twice the longest restart delay of Kubernetes."""
 
 
@@ -240,7 +240,7 @@ class SwimFlapping(Rule):
                 f"{self.cluster.node_text(node)} was suspected {times} times within {took}, and was alive in between.",
                 values={"count": str(times), "time": took},
                 since_ms=first_ms,
-                lapses_after_ms=within_ms,
+                expires_after_ms=within_ms,
                 evidence=[suspicion.position for suspicion in suspicions],
             )
 
@@ -273,8 +273,8 @@ class RestartLoop(Rule):
     opens_when = "A node has restarted `times` times within `within_s`, without leaving first."
     closes_when = (
         "The node stops restarting, leaves or is forgotten. The daemon waits for another restart for twice the longest"
-        f" interval between the last ones: at least {duration_text(_MIN_LOOP_LAPSE_MS)}, and at most"
-        f" {duration_text(_MAX_LOOP_LAPSE_MS)}."
+        f" interval between the last ones: at least {duration_text(_MIN_LOOP_EXPIRY_MS)}, and at most"
+        f" {duration_text(_MAX_LOOP_EXPIRY_MS)}."
     )
     limitations = "A process that ends before it connects to the daemon is not counted."
     inputs = ("Hello",)
@@ -329,12 +329,12 @@ class RestartLoop(Rule):
             f"{self.cluster.node_text(node)} has restarted {count} times in a row.",
             values={"count": str(count)},
             since_ms=restarts_ms[0],
-            lapses_after_ms=_loop_lapse_ms(restarts_ms),
+            expires_after_ms=_loop_expiry_ms(restarts_ms),
         )
 
 
-def _loop_lapse_ms(restarts_ms: list[int]) -> int:
+def _loop_expiry_ms(restarts_ms: list[int]) -> int:
     """Return how long after the last of these restarts the loop ends, unless another restart follows."""
     longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(restarts_ms))
     # Supervisors double their delay after each crash.
-    return min(max(2 * longest_ms, _MIN_LOOP_LAPSE_MS), _MAX_LOOP_LAPSE_MS)
+    return min(max(2 * longest_ms, _MIN_LOOP_EXPIRY_MS), _MAX_LOOP_EXPIRY_MS)

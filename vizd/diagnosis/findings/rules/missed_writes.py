@@ -35,7 +35,7 @@ _UNCOUNTED_S = 60
 """A process that still has fsyncs this long after it has opened a shard, and has counted no write, has no counters."""
 _TOGETHER_MS = 15_000
 """A loss waits up to this time for the other replicas that are being judged, so that the message names all shards."""
-_LAPSES_AFTER_MS = 600_000
+_EXPIRES_AFTER_MS = 600_000
 """No event shows that the keys are back. The finding stays for so long, to be seen and to end a rolling restart."""
 
 type Replica = tuple[int, int]
@@ -127,7 +127,7 @@ class WritesMissed(Rule):
         f" for {duration_text(_IN_STEP_MS)}, but since it went away has applied clearly fewer than each of them."
         " Replicas that have restarted or lost events since, or are behind themselves, are not compared."
     )
-    closes_when = f"After {duration_text(_LAPSES_AFTER_MS)}, even if the keys are still missing."
+    closes_when = f"After {duration_text(_EXPIRES_AFTER_MS)}, even if the keys are still missing."
     limitations = (
         "The nodes have to send the [counters of their engines](../howto/connecting-a-node.md), so the rule can't see"
         " watched nodes. It misses a loss of less than about 5 s of writes. It counts again from 0 after a pause of the"
@@ -335,7 +335,7 @@ class WritesMissed(Rule):
             f"Since it went away, {self.cluster.engine_text(replica)} has applied {loss.own:,} writes, and the other"
             f" replicas at least {loss.others:,}. It applies new ones again, so it has skipped the rest.",
             since_ms=loss.from_ms,
-            lapses_after_ms=_LAPSES_AFTER_MS,
+            expires_after_ms=_EXPIRES_AFTER_MS,
         )
 
     def short_replicas(self) -> Iterator[Replica]:

@@ -9,7 +9,7 @@ from the marks. The only events that they read are those of a watcher that reach
 from collections.abc import Collection
 
 from vizd.diagnosis.findings.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
-from vizd.diagnosis.findings.rules.watching import TROUBLE_LAPSES_MS, has_failing_unknown_address, trouble_text
+from vizd.diagnosis.findings.rules.watching import TROUBLE_EXPIRES_MS, has_failing_unknown_address, trouble_text
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.nodes.members import PLANNED_START_MS
@@ -234,7 +234,7 @@ class ClusterSilent(Rule):
         now_ms = self.cluster.time.now_ms
         address = trouble_text(event, "address")
         first_ms, last_ms = self._troubles_ms.get(address) or (now_ms, now_ms)
-        if now_ms - last_ms > TROUBLE_LAPSES_MS:
+        if now_ms - last_ms > TROUBLE_EXPIRES_MS:
             first_ms = now_ms
         self._troubles_ms.set_newest(address, (first_ms, now_ms))
         # One address is named, and keeps its place: each has a finding of its own.
@@ -308,7 +308,7 @@ class NodeLossy(Rule):
         self.cases.report_condition(
             subject,
             f"{self.cluster.node_text(node)} has lost {lost:,} {noun}.",
-            lapses_after_ms=self.threshold_values["quiet_s"] * 1_000,
+            expires_after_ms=self.threshold_values["quiet_s"] * 1_000,
         )
 
 

@@ -38,11 +38,11 @@ _STEADY_MS = 30_000
 _PERCENT_STEP = 10
 """For the same reason, a share is rounded down to a multiple of this, unless the result would be 0."""
 _MAX_PAUSE_MS = 4_000
-"""A case without a finding lapses after this time without failures, or later if its node is slow. The default of
+"""A case without a finding expires after this time without failures, or later if its node is slow. The default of
 ``after_s`` is longer, so that a single failed request opens no finding by default."""
 _REPORT_MARGIN_MS = 2_000
 """The next report of a slow node may be this much later than its last interval suggests."""
-_LAPSES_AFTER_MS = 60_000
+_EXPIRES_AFTER_MS = 60_000
 """A finding closes if the node reports no request for this time, and so outlasts a short pause of the clients."""
 
 
@@ -229,7 +229,7 @@ class RequestsFailing(NodeRule):
     )
     closes_when = (
         f"Less than `percent` fail for {duration_text(closes_after_ms)}; or there is no request for"
-        f" {duration_text(_LAPSES_AFTER_MS)}."
+        f" {duration_text(_EXPIRES_AFTER_MS)}."
     )
     limitations = (
         "Only watched nodes report requests, and only those over gRPC. This rule counts a request when the node has"
@@ -286,10 +286,10 @@ class RequestsFailing(NodeRule):
             # No values, because ``wording`` would present the percentage as a share of all requests.
             values = {}
         if self.cases.is_problem(subject):
-            lapses_after_ms = _LAPSES_AFTER_MS
+            expires_after_ms = _EXPIRES_AFTER_MS
         else:
-            lapses_after_ms = _waiting_time_ms(counts.failed, event.data["interval_ms"])
-        self.cases.report_condition(subject, detail, values=values, lapses_after_ms=lapses_after_ms)
+            expires_after_ms = _waiting_time_ms(counts.failed, event.data["interval_ms"])
+        self.cases.report_condition(subject, detail, values=values, expires_after_ms=expires_after_ms)
 
     def _count(self, event: Event, operations: _Operations | None = None) -> _Counts:
         """Count the requests of a report: all of them, or only its writes or its reads."""

@@ -163,7 +163,7 @@ class _RepeatedFailureRule(NodeRule):
             times_ms = [*times_ms, now_ms][-_TIMES:]
         self._times_ms.set_newest(node, times_ms)
         if len(times_ms) == _TIMES and cluster.members.is_talking(node):
-            self.cases.report_condition({"node": node}, detail, since_ms=times_ms[0], lapses_after_ms=self.within_ms)
+            self.cases.report_condition({"node": node}, detail, since_ms=times_ms[0], expires_after_ms=self.within_ms)
 
 
 class WriteErrors(_RepeatedFailureRule):
@@ -174,7 +174,7 @@ class WriteErrors(_RepeatedFailureRule):
     wording = Wording(
         title="some writes have failed on {node}",
         ended="some writes failed on {node}",
-        lapsed="the last write failed on {node}",
+        expired="the last write failed on {node}",
     )
     advice = Guidance(
         action="On {node}, check the free disk space, and the log for errors.",

@@ -71,7 +71,7 @@ class StallWithoutCompaction(NodeRule):
         rest="<{reason}|>",
         began="{engine} stopped taking writes",
         over="a flush or compaction began for {engine}, or writes went on",
-        lapsed="the last stall of {engine} was reported",
+        expired="the last stall of {engine} was reported",
     )
     advice = Guidance(
         action="Check the free space and the errors of the [disk|disks] under {engine}.",
@@ -202,7 +202,7 @@ class StallWithoutCompaction(NodeRule):
             detail,
             values={"reason": reason},
             witnesses=(event.node,),
-            lapses_after_ms=STALL_LASTS_MS,
+            expires_after_ms=STALL_LASTS_MS,
         )
 
     def _is_working(self, compaction: OpenSpan) -> bool:
@@ -293,5 +293,5 @@ class WritePressure(NodeRule):
             detail,
             values=values,
             witnesses=(event.node,),
-            lapses_after_ms=_PRESSURE_LASTS_MS,
+            expires_after_ms=_PRESSURE_LASTS_MS,
         )

@@ -16,7 +16,7 @@ __all__ = ["TermBack"]
 
 _MAX_REPORTERS = 64
 """The most reporters that are kept for a shard, to limit the memory. A real shard has far fewer replicas."""
-_LAPSES_AFTER_MS = 600_000
+_EXPIRES_AFTER_MS = 600_000
 """The election that would close a finding may never come. So the finding also closes after this time, which is long
 enough for an operator to see it."""
 _PROBLEM = "{shard} went back to an older term"
@@ -77,7 +77,7 @@ class TermBack(Rule):
         " an election in a higher term at least `late_s` earlier."
     )
     closes_when = (
-        f"A leader is elected in a higher term than all before, or {duration_text(_LAPSES_AFTER_MS)} have passed."
+        f"A leader is elected in a higher term than all before, or {duration_text(_EXPIRES_AFTER_MS)} have passed."
     )
     limitations = (
         "No finding opens if the lower term may only be reported late, because the node was disconnected or has lost"
@@ -152,7 +152,7 @@ class TermBack(Rule):
             {"shard": event.shard},
             f"Shard {event.shard} went back from term {higher.term} to {term}, as reported by {reporter}.",
             conclusive=self.cluster.has_all_events((event.node,), higher.at_ms),
-            lapses_after_ms=_LAPSES_AFTER_MS,
+            expires_after_ms=_EXPIRES_AFTER_MS,
             evidence=(higher.position,),
         )
 

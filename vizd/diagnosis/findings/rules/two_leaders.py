@@ -18,7 +18,7 @@ _MAX_TERMS = 8
 """The number of terms that are kept for each shard. More would cost memory, and only help if a report is very late."""
 _MAX_REPORTERS = 64
 """The most reporters that are kept for an election, to limit the memory. A real shard has far fewer replicas."""
-_LAPSES_AFTER_MS = 600_000
+_EXPIRES_AFTER_MS = 600_000
 """The election that would close a finding may never come. So the finding also closes after this time, which is long
 enough for an operator to see it."""
 
@@ -66,7 +66,7 @@ class TwoLeaders(Rule):
         event_types="raft",
     )
     opens_when = "Two different leaders were elected in the same term of a shard."
-    closes_when = f"A leader is elected in a later term, or {duration_text(_LAPSES_AFTER_MS)} have passed."
+    closes_when = f"A leader is elected in a later term, or {duration_text(_EXPIRES_AFTER_MS)} have passed."
     limitations = (
         "No finding opens if the second election is only restated. None opens either if the cluster may have been"
         " reset, because its terms then repeat. A reset is possible if the nodes that reported the first election have"
@@ -136,7 +136,7 @@ class TwoLeaders(Rule):
             values=values,
             conclusive=self.cluster.has_all_events((first_reporter, event.node), first.at_ms),
             since_ms=first.at_ms,
-            lapses_after_ms=_LAPSES_AFTER_MS,
+            expires_after_ms=_EXPIRES_AFTER_MS,
             evidence=(first.position,),
         )
 

@@ -64,4 +64,4 @@ class TwoProcesses(Rule):
             detail = (
                 f"{name} was refused: node number {node} belongs to {owner_name}, and each node needs its own number."
             )
-        self.cases.report_condition({"node": node}, detail, lapses_after_ms=self.threshold_values["quiet_s"] * 1_000)
+        self.cases.report_condition({"node": node}, detail, expires_after_ms=self.threshold_values["quiet_s"] * 1_000)

@@ -22,7 +22,7 @@ __all__ = ["WatchFailing"]
 _UNUSUAL_CHARACTER = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
 """Matches a character that the watcher's own sentences do not need. Any publisher can send these events, and their
 texts become part of sentences for operators, so such characters are replaced."""
-TROUBLE_LAPSES_MS = 45_000
+TROUBLE_EXPIRES_MS = 45_000
 """A finding closes if its trouble is not reported again for this time. That is longer than the watcher's interval for
 repeating it, plus a request to the node that runs into all timeouts."""
 
@@ -39,8 +39,8 @@ def _subject_of(address: str) -> dict[str, int]:
 
 def has_failing_unknown_address(cluster: Cluster, findings: FindingStore) -> bool:
     """Return whether an address can't be watched, and it is not known which node has it."""
-    # A finding lapses while the daemon is stopped. The next watcher needs some time to report the trouble again.
-    recent_ms = cluster.time.now_ms - TROUBLE_LAPSES_MS
+    # A finding expires while the daemon is stopped. The next watcher needs some time to report the trouble again.
+    recent_ms = cluster.time.now_ms - TROUBLE_EXPIRES_MS
     troubles = [finding for finding in findings.newest_versions if finding.rule == WatchFailing.name]
     failing = [finding.subject for finding in troubles if finding.open or finding.changed_ms > recent_ms]
     known = [_subject_of(member.address) for member in cluster.members.evidence.values() if member.address]
@@ -67,7 +67,7 @@ class WatchFailing(Rule):
     )
     opens_when = "An address of `--watch` has not answered as a NoriKV node does, for `after_s`."
     closes_when = (
-        f"The address answers; or its watcher has not reported the problem for {duration_text(TROUBLE_LAPSES_MS)}."
+        f"The address answers; or its watcher has not reported the problem for {duration_text(TROUBLE_EXPIRES_MS)}."
     )
     limitations = (
         "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. If the node"
@@ -99,7 +99,7 @@ class WatchFailing(Rule):
                 subject,
                 f"The address {address} {reason}.",
                 values=values,
-                lapses_after_ms=TROUBLE_LAPSES_MS,
+                expires_after_ms=TROUBLE_EXPIRES_MS,
             )
 
     def _is_known_as_absent(self, event: Event) -> bool:

@@ -158,13 +158,13 @@ class ResponseTracker:
             return
         subject = f"The acknowledgement{_of_other(acknowledgement.by, None)}"
         if acknowledgement.until_ms <= now_ms:
-            lapse = Action(acknowledgement.until_ms, "lapsed", None, f"{subject} expired.")
+            ending = Action(acknowledgement.until_ms, "lapsed", None, f"{subject} expired.")
         elif is_worse:
-            lapse = Action(now_ms, "lapsed", None, f"{subject} ended, because the incident became worse.")
+            ending = Action(now_ms, "lapsed", None, f"{subject} ended, because the incident became worse.")
         else:
             return
         response.acknowledgement = None
-        self._add_action(record, lapse)
+        self._add_action(record, ending)
 
     def _follow_held_page(self, response: Response, incident: Incident) -> None:
         """Forget the faults that end while their page waits. It will not name them, so their return rings."""

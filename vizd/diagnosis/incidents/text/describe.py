@@ -390,7 +390,7 @@ def _explains_outage(cluster: Cluster, original: Cause, outage: Cause) -> bool:
 # After the problems have ended.
 
 
-def _has_lapsed(record: Record) -> bool:
+def _has_expired(record: Record) -> bool:
     """Return whether a problem has ended only because there is no further evidence of it."""
     if any(absence.has_ended_as(EXPIRED) for absence in record.absences):
         return True
@@ -417,7 +417,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         ended_ms=ended_ms,
         lasted_ms=text.lasted_ms,
         is_notable=text.is_notable,
-        has_timed_out=bool(unopened) or impact.is_recovery_unknown or _has_lapsed(record),
+        has_timed_out=bool(unopened) or impact.is_recovery_unknown or _has_expired(record),
         away_nodes=(),
         problems=(),
         is_end_unknown=last_problem.is_end_unknown,

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from vizd.diagnosis.findings.case import LAPSED, OVER
+from vizd.diagnosis.findings.case import OVER, REPORT_EXPIRED
 from vizd.diagnosis.incidents.incident import Step
 from vizd.diagnosis.incidents.spans import overlap
 from vizd.diagnosis.incidents.text.sentences import have_same_values, subjects_clause
@@ -66,7 +66,7 @@ _ABSENCE_TEMPLATES: Mapping[str, str] = {
     REPEATED: "{node} restarted at least {count} more times",
     ELECTED: "{shard} elected [a new leader|new leaders]: {node}",
 }
-_KINDS = (*_ABSENCE_TEMPLATES, BEGAN, OVER, LAPSED)
+_KINDS = (*_ABSENCE_TEMPLATES, BEGAN, OVER, REPORT_EXPIRED)
 """Steps of the same time are in this order."""
 
 
@@ -168,7 +168,7 @@ def _template(rule: str, kind: str) -> str:
     wording = RULES_BY_NAME[rule].wording
     if kind == BEGAN:
         return wording.began or wording.ended
-    return wording.over if kind == OVER else wording.lapsed
+    return wording.over if kind == OVER else wording.expired
 
 
 def _without_takeovers(all_series: Iterable[Series], displacements: Sequence[Problem]) -> Iterator[Series]:
@@ -382,7 +382,7 @@ def _problem_series(problems: Sequence[Problem]) -> Iterator[Series]:
     by_change: dict[tuple[str, str], list[Problem]] = {}
     for problem in problems:
         by_change.setdefault((problem.rule, BEGAN), []).append(problem)
-        if problem.end in (OVER, LAPSED):
+        if problem.end in (OVER, REPORT_EXPIRED):
             by_change.setdefault((problem.rule, problem.end), []).append(problem)
 
     for (rule, kind), alike in by_change.items():

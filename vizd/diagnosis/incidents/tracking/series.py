@@ -6,7 +6,7 @@ Keyframes store a ``Series`` as an array, so a new field must be the last one, a
 import msgspec
 from msgspec.structs import replace
 
-from vizd.diagnosis.findings.case import LAPSED, OVER
+from vizd.diagnosis.findings.case import OVER, REPORT_EXPIRED
 from vizd.diagnosis.incidents.tracking.absence import ELECTED
 from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME
 from vizd.eventlog.window import Position
@@ -17,14 +17,15 @@ BEGAN = "began"
 """A kind of series: problems have started."""
 REPEATED = "repeated"
 """A kind of series: the further restarts of one node."""
-_DATED_BY_LAST = (ELECTED, OVER, LAPSED)
+_DATED_BY_LAST = (ELECTED, OVER, REPORT_EXPIRED)
 """A recovery is complete with its last change. Any other series has the time of its first one."""
 
 
 class Series(msgspec.Struct, array_like=True, frozen=True):
     """All that a step needs to know about its changes, so that their problems and absences can be dropped.
 
-    :ivar kind: for problems ``BEGAN``, ``OVER`` or ``LAPSED``; for absences that of a milestone, or ``REPEATED``.
+    :ivar kind: for problems ``BEGAN``, ``OVER`` or ``REPORT_EXPIRED``; for absences that of a milestone, or
+        ``REPEATED``.
     :ivar position: that of the change at ``at_ms``.
     :ivar nodes: in order, like ``shards``. For ``ELECTED``, the new leaders.
     :ivar is_over: all of its problems or absences have ended.

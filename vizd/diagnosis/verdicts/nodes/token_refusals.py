@@ -10,7 +10,7 @@ from vizd.diagnosis.verdicts.phrases import inflected
 
 __all__ = ["TokenRefusals"]
 
-_LAPSES_MS = 30_000
+_EXPIRES_MS = 30_000
 """Refusals count until none has followed for this time. A refused node tries again within 5 s."""
 
 
@@ -40,7 +40,7 @@ class TokenRefusals(msgspec.Struct, array_like=True):
         return self.shown_count != previous_count
 
     def _end_old_series(self, now_ms: int) -> None:
-        if now_ms - self.last_ms > _LAPSES_MS:
+        if now_ms - self.last_ms > _EXPIRES_MS:
             self.count = 0
 
     @property
