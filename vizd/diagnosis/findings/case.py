@@ -48,7 +48,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar due_ms: when the case has to be checked again; ``None``: only when the rule reports a change.
     :ivar turn: the place of the case among those that are due at the same time.
     :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
-    :ivar recurrence: the spells of the condition, if the times of its rule add up.
+    :ivar recurrence: the episodes of the condition, if the times of its rule add up.
     :ivar is_paused: the daemon has interrupted a stream that it rests on.
     :ivar is_urgent: its finding opens without the usual wait.
     """

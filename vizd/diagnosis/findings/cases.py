@@ -68,7 +68,7 @@ class Cases:
         :param store: receives each version of its findings.
         :param opens_after_ms: how long the condition must hold before a finding opens.
         :param closes_after_ms: how long after the end of the condition a finding closes.
-        :param recurrences: keeps the spells of removed cases, by key and the oldest first; ``None``: the times of the
+        :param recurrences: keeps the episodes of removed cases, by key and the oldest first; ``None``: the times of the
             rule do not add up.
         """
         self.of_window: list[CaseChange] = []
@@ -173,10 +173,10 @@ class Cases:
             self._cases[key] = case
             if self._recurrences is not None:
                 case.recurrence = self._recurrences.pop(key, None)
-            self._begin_spell(case, since_ms, cause_ms)
+            self._begin_episode(case, since_ms, cause_ms)
         elif case.ceased_ms is not None:
             self._continue_case(case, since_ms, witnessed_from_ms)
-            self._begin_spell(case, since_ms, cause_ms)
+            self._begin_episode(case, since_ms, cause_ms)
 
         if detail != case.detail:
             is_first_report = not case.detail
@@ -201,17 +201,17 @@ class Cases:
         if case.key in self._open or case.key in self._waiting:
             self.of_window.append(CaseChange(case))
 
-    def _begin_spell(self, case: Case, since_ms: int, cause_ms: int | None) -> None:
-        """Add a spell to the recurrence of a case. Without a finding, the case dates from the first one that counts."""
+    def _begin_episode(self, case: Case, since_ms: int, cause_ms: int | None) -> None:
+        """Add an episode to the recurrence of a case. Without a finding, the case dates from the first that counts."""
         if self._recurrences is None:
             return
         now_ms = self._cluster.time.now_ms
         began_ms = min(cause_ms or since_ms, since_ms)
-        spell = Recurrence(began_ms, lead_ms=since_ms - began_ms)
+        episode = Recurrence(began_ms, lead_ms=since_ms - began_ms)
         if case.recurrence is None or case.recurrence.is_forgotten(now_ms):
-            case.recurrence = spell
+            case.recurrence = episode
         else:
-            case.recurrence = case.recurrence.resumed(spell, now_ms)
+            case.recurrence = case.recurrence.resumed(episode, now_ms)
         if case.finding is None:
             case.since_ms = case.recurrence.first_ms
 
@@ -275,7 +275,7 @@ class Cases:
         else:
             self._remove_case(case, self._cluster.time.now_ms)
 
-    def forget_spells(self, subject: Mapping[str, Any]) -> None:
+    def forget_episodes(self, subject: Mapping[str, Any]) -> None:
         """Report that the next case of a subject is a new fault, and no return of an earlier one."""
         if self._recurrences:
             self._recurrences.pop(_key(subject), None)

@@ -81,7 +81,7 @@ class _ShardRule(_VerdictRule):
         # Each leave of a rolling restart can stop a shard. That is no fault that keeps returning by itself.
         if reason == LEFT:
             for shard in self.cluster.shards.of_node(node):
-                self.cases.forget_spells({"shard": shard})
+                self.cases.forget_episodes({"shard": shard})
 
     def _continue_problem(self, status: ShardStatus) -> None:
         """Keep the finding of a shard that has another verdict now, and has not shown that it takes writes."""

@@ -164,7 +164,7 @@ class StallWithoutCompaction(NodeRule):
         else:
             # Otherwise the short stalls of an engine that writes all the time would add up.
             self.cases.close_case(subject, may_return=False)
-            self.cases.forget_spells(subject)
+            self.cases.forget_episodes(subject)
 
     def process_second(self) -> None:
         for engine in list(self._stalls):

@@ -45,11 +45,11 @@ def count_outages(record: Record, cluster: Cluster, downtime: Downtime) -> None:
     lasting = _lasting_outages(record, statuses)
     stops = record.time_stopped.until(now_ms).counted
     for problem, _ in lasting:
-        _add_earlier_spells(record, problem)
+        _add_earlier_episodes(record, problem)
         # During a certain outage, the risk of a shard ends and begins again as evidence arrives. That is no repeat.
         has_begun_in_stop = any(from_ms <= problem.from_ms < to_ms for from_ms, to_ms in stops)
         if problem.traits.writes_reason or not has_begun_in_stop:
-            record.most_stops = max(record.most_stops, problem.spells)
+            record.most_stops = max(record.most_stops, problem.episodes)
     current = [(problem, status) for problem, status in lasting if not problem.has_ceased]
     stopped_since_ms = []
     at_risk_since_ms = []
@@ -88,19 +88,19 @@ def end_whole_outage(record: Record, cluster: Cluster) -> bool:
     return True
 
 
-def _add_earlier_spells(record: Record, problem: Problem) -> None:
+def _add_earlier_episodes(record: Record, problem: Problem) -> None:
     """Count the short outages of a shard that have added up to its problem."""
     if not problem.earlier:
         return
     record.outages = join_spans([*record.outages, *problem.earlier])
-    spells = Stopwatch.of_spans(problem.earlier)
-    # A spell is dated by the last count of writes, which can have ended at any time in its second.
-    longest_spells = Stopwatch.of_spans([(from_ms - COUNTED_MS, to_ms) for from_ms, to_ms in problem.earlier])
-    record.time_in_outage = record.time_in_outage.including(longest_spells)
+    episodes = Stopwatch.of_spans(problem.earlier)
+    # An episode is dated by the last count of writes, which can have ended at any time in its second.
+    longest_episodes = Stopwatch.of_spans([(from_ms - COUNTED_MS, to_ms) for from_ms, to_ms in problem.earlier])
+    record.time_in_outage = record.time_in_outage.including(longest_episodes)
     if problem.traits.writes_reason is None:
-        record.time_at_risk = record.time_at_risk.including(spells)
+        record.time_at_risk = record.time_at_risk.including(episodes)
     else:
-        record.time_stopped = record.time_stopped.including(spells)
+        record.time_stopped = record.time_stopped.including(episodes)
     problem.earlier = ()
 
 

@@ -58,7 +58,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     :ivar needs_steps: false once ``Record.series`` has its steps, or those of a problem that describes it better.
     :ivar is_recurring: its condition has returned after a recovery.
     :ivar resumed_ms: when its condition last began to hold again; 0 if it has held since ``from_ms``.
-    :ivar spells: the number of times in which its condition has held, with a recovery between them.
+    :ivar episodes: the number of times in which its condition has held, with a recovery between them.
     :ivar earlier: the times in which the condition held before it became a problem, until the impact includes them.
     :ivar is_end_unknown: it may have ended before ``to_ms``, while the daemon did not run.
     """
@@ -79,7 +79,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     needs_steps: bool = True
     is_recurring: bool = False
     resumed_ms: int = 0
-    spells: int = 1
+    episodes: int = 1
     earlier: tuple[tuple[int, int], ...] = ()
     is_end_unknown: bool = False
 
@@ -135,7 +135,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         self.has_ceased = case.has_ceased(now_ms)
         self.is_recurring = case.is_recurring
         if case.recurrence is not None and case.recurrence.began_ms > max(case.since_ms, self.resumed_ms):
-            self.spells = max(self.spells, len(join_spans(self.earlier))) + case.recurrence.follows_recovery
+            self.episodes = max(self.episodes, len(join_spans(self.earlier))) + case.recurrence.follows_recovery
             self.resumed_ms = case.recurrence.began_ms
 
     @classmethod
