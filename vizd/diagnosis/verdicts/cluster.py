@@ -134,7 +134,7 @@ class Cluster:
                 self.events[index] = event
                 self._process_event(event)
         if self.members.deaths.by_node:
-            self._date_fsyncs_of_twins(window)
+            self._date_fsyncs_of_duplicates(window)
         self.shards.events.process_facets(window.facets)
         for leader in self.shards.events.new_leaders:
             self.shards.process_win(leader)
@@ -143,13 +143,18 @@ class Cluster:
             if not leader.is_first:
                 self.history.append_election(self.time.now_ms, leader.shard)
 
-    def _date_fsyncs_of_twins(self, window: Window) -> None:
-        """Find out whether a twin has stored writes while it was refused. No other verdict decodes an fsync."""
-        twins = self.members.deaths.twins_without_work()
-        if not twins:
+    def _date_fsyncs_of_duplicates(self, window: Window) -> None:
+        """Find out whether a duplicate has stored writes while it was refused. No other verdict decodes an fsync."""
+        duplicates = self.members.deaths.duplicates_without_work()
+        if not duplicates:
             return
         for mark_index, mark, indexes in group_by_mark(window, window.indexes_of(_FSYNCS)):
-            if mark is not None and mark.publisher.node in twins and indexes and mark_index not in self.replaced_marks:
+            if (
+                mark is not None
+                and mark.publisher.node in duplicates
+                and indexes
+                and mark_index not in self.replaced_marks
+            ):
                 oldest = read_event(window, indexes[0], mark, is_replaced=False)
                 self.members.deaths.note_activity(oldest.node, event_time_ms(oldest, self.members, self.time.now_ms))
 

@@ -207,13 +207,13 @@ class StartTests(DeathTests):
         self.assertPagedOnce("db-3 is down: its start hangs.")
 
 
-class TwinTests(DeathTests):
+class DuplicateTests(DeathTests):
     TITLE = "The process of db-3 is gone, and a second db-3 has taken its number."
 
     def take_over(self) -> None:
         """Let the next process of db-3 be refused first."""
-        twin = PublisherId(3, "db-3", self.cluster.mark(3).publisher.incarnation + 1)
-        self.cluster.send(marks=[PublisherMark(twin, first_seq=1, last_seq=0, refused=True)])
+        duplicate = PublisherId(3, "db-3", self.cluster.mark(3).publisher.incarnation + 1)
+        self.cluster.send(marks=[PublisherMark(duplicate, first_seq=1, last_seq=0, refused=True)])
         self.cluster.wait(6)
         self.died_ms = self.cluster.now_ms
         self.restart()
@@ -226,7 +226,7 @@ class TwinTests(DeathTests):
         self.cluster.wait(30)
         self.assertEqual(self.cluster.titles(), [])
 
-    def test_a_twin_that_works_in_its_own_cluster_hides_no_death(self) -> None:
+    def test_a_duplicate_that_works_in_its_own_cluster_hides_no_death(self) -> None:
         self.take_over()
         self.cluster.send(self.cluster.applied(3, age_ms=3_000))
         self.cluster.report("Alive", [1, 2, 3], by=[3])
@@ -259,14 +259,14 @@ class TwinTests(DeathTests):
         self.cluster.write(3, 1, 2, 3)
         self.assertEnds()
 
-    def test_the_fsyncs_of_a_twin_that_has_stored_writes_before_hide_no_death(self) -> None:
+    def test_the_fsyncs_of_a_duplicate_that_has_stored_writes_before_hide_no_death(self) -> None:
         self.deploy_after_a_confirmed_death()
         self.cluster.send(self.cluster.event("Wal.Fsync", 3, age_ms=3_000, owner=0, node=3, ms=1))
         self.cluster.write(90, 1, 2, 3)
         self.assertPagedOnce(self.TITLE)
         self.assertEqual(self.open_titles(), [self.TITLE])
 
-    def test_the_alert_about_a_death_stays_open_when_a_twin_takes_the_number(self) -> None:
+    def test_the_alert_about_a_death_stays_open_when_a_duplicate_takes_the_number(self) -> None:
         self.cluster.send(marks=[PublisherMark(PublisherId(3, "db-3", 2), first_seq=1, last_seq=0, refused=True)])
         self.cluster.kill(3)
         self.cluster.wait(2)
@@ -306,7 +306,7 @@ class TwinTests(DeathTests):
             getattr(self.cluster, method)(*arguments)
             self.assertEnds()
 
-    def test_a_twin_that_connects_first_after_a_restart_of_the_daemon_pages_when_the_node_dies(self) -> None:
+    def test_a_duplicate_that_connects_first_after_a_restart_of_the_daemon_pages_when_the_node_dies(self) -> None:
         real = self.cluster.mark(3, refused=True)
         self.cluster.send(marks=[PublisherMark(PublisherId(3, "db-3", 2), first_seq=1, last_seq=0, refused=True)])
         self.cluster.restart_daemon(has_log=True)

@@ -15,7 +15,7 @@ from vizd.eventlog.marks import PublisherMark
 __all__ = ["NodeDisplaced"]
 
 _STARTING_MS = 15_000
-"""If Swim no longer probes a node, its twin gets this time to work. With ``after_s``, a page is still in time."""
+"""If Swim no longer probes a node, its duplicate gets this time to work. With ``after_s``, a page is still in time."""
 
 
 class NodeDisplaced(Rule):
@@ -93,7 +93,7 @@ class NodeDisplaced(Rule):
         if former := self._missing_owner(node):
             self._report_rival(node, former)
         elif is_urgent or self._is_displaced(node):
-            self._report_twin(node)
+            self._report_duplicate(node)
         else:
             self.cases.end_condition(subject)
         if is_urgent:
@@ -105,11 +105,11 @@ class NodeDisplaced(Rule):
         return contest.owner.name if contest is not None and contest.is_owner_missing else None
 
     def _may_be_displaced(self, node: int) -> bool:
-        return self._is_displaced(node) or self.cluster.members.deaths.has_unseen_twin(node)
+        return self._is_displaced(node) or self.cluster.members.deaths.has_unseen_duplicate(node)
 
     def _is_displaced(self, node: int) -> bool:
-        has_twin = self.cluster.members.deaths.is_displaced(node) and not self._may_be_starting(node)
-        return has_twin or self._missing_owner(node) is not None
+        has_duplicate = self.cluster.members.deaths.is_displaced(node) and not self._may_be_starting(node)
+        return has_duplicate or self._missing_owner(node) is not None
 
     def _is_urgent(self, node: int) -> bool:
         case = self.cases.get({"node": node})
@@ -123,9 +123,9 @@ class NodeDisplaced(Rule):
         return self.cluster.shards.has_further_failure(troubled, node)
 
     def _may_be_starting(self, node: int) -> bool:
-        """Return whether a twin may be a new process that still starts, while nothing speaks against the node."""
+        """Return whether a duplicate may be a new process that still starts, while nothing speaks against the node."""
         death = self.cluster.members.deaths.by_node[node]
-        has_evidence = death.confirmed_ms or death.has_twin_worked
+        has_evidence = death.confirmed_ms or death.has_duplicate_worked
         return not has_evidence and self.cluster.time.now_ms - death.since_ms < _STARTING_MS
 
     def _report_rival(self, node: int, name: str) -> None:
@@ -133,7 +133,7 @@ class NodeDisplaced(Rule):
         detail = f"{name} has ended without a leave, and {rival}, which was refused before, has taken its number."
         self.cases.report_condition({"node": node}, detail, values={"former": former, "rival": rival})
 
-    def _report_twin(self, node: int) -> None:
+    def _report_duplicate(self, node: int) -> None:
         member = self.cluster.members[node]
         label = self.cluster.members.labels[node]
         detail = f"{member.name} has ended without a leave, and a process with the same name has taken its number."

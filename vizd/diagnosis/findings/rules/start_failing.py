@@ -70,7 +70,7 @@ class StartFailing(Rule):
             self.cases.end_condition(subject)
             return
         is_down = members.deaths.is_held_dead(node) or self._is_left_behind(node, death)
-        if death.is_of_twin or not is_down:
+        if death.is_of_duplicate or not is_down:
             self.cases.close_case(subject)
         elif values := self._diagnose(node, death):
             detail = f"{self.cluster.node_text(node)} has ended without a leave, and its start {values['how']}."

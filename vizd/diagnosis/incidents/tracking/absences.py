@@ -151,7 +151,7 @@ class Absences:
             absence.kind = DEAD
             return
         kind = _kind_of(status)
-        # The others miss a twin, or a start that hangs. That shows no broken link.
+        # The others miss a duplicate, or a start that hangs. That shows no broken link.
         if kind == PARTITIONED and self._cluster.members.deaths.is_held_dead_by_name(status.node):
             kind = DEAD
         if kind is not None:
@@ -258,7 +258,7 @@ class Absences:
             return REMOVED if former and former.by_operator else EXPIRED
         if status.stream != TALKING:
             return BACK if status.state == ALIVE else UNKNOWN_END
-        # A process that gets its number back from a twin has not restarted.
+        # A process that gets its number back from a duplicate has not restarted.
         return NEW_PROCESS if self._has_restarted(absence) and members[status.node].is_new else BACK
 
     def _has_restarted(self, absence: Absence) -> bool:

@@ -99,7 +99,8 @@ class Suspects:
 
     def _needed_nodes(self, status: ShardStatus, from_ms: int) -> Sequence[int]:
         """Return the nodes whose failure can explain that a shard has taken no writes since ``from_ms``."""
-        # The status lacks a process that has not opened the shard, such as a twin. A mere risk is not blamed on that.
+        # The status lacks a process that has not opened the shard, such as a duplicate. A mere risk is not blamed on
+        # that.
         candidates = self._cluster.shards.evidence[status.shard].nodes if status.is_stopped else set()
         not_back = filter(self._cluster.members.deaths.is_awaiting_work, candidates)
         replicas = sorted({*status.replicas, *not_back})

@@ -1,9 +1,9 @@
 """Whether a node whose process has ended without a leave is back. A new connection does not show that.
 
 The *successor*, which is the next process with the number of the node, can fail or hang in its start. It can also be a
-*twin*: a process that was refused while the node still ran, such as one of a test cluster. So the ``Death`` of the node
-lasts until it is seen alive or working. A twin with another name is a *rival*. The shards treat both alike, but
-``contests`` decides whether a rival may keep the number.
+*duplicate*: a process that was refused while the node still ran, such as one of a test cluster. So the ``Death`` of the
+node lasts until it is seen alive or working. A duplicate with another name is a *rival*. The shards treat both alike,
+but ``contests`` decides whether a rival may keep the number.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,7 +24,7 @@ __all__ = ["LOOP_STARTS", "Death", "Deaths"]
 
 LOOP_STARTS = 2
 """So many failed starts speak against a node even if Swim does not confirm its death."""
-_MAX_TWINS = 8
+_MAX_DUPLICATES = 8
 """So many refused processes of a node are kept, the newest. One wrong cluster has one."""
 _UNKNOWN_PROCESS = 0
 """In place of an incarnation that is no longer known."""
@@ -46,11 +46,11 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     :ivar failed_starts: the successors that have ended before they worked.
     :ivar last_start_ms: for how long the last of them ran.
     :ivar is_slow: a successor has run for ``_SLOW_START_MS`` after a confirmed death, while a further node was down.
-    :ivar is_of_twin: the present successor is a twin.
-    :ivar has_twin_worked: that twin has worked before ``ended_ms``, and so probably in another cluster.
-    :ivar runs_until_ms: a further process was refused while the twin had the number. It may be the node, and counts as
-        running until this time.
-    :ivar is_of_rival: the twin has another name.
+    :ivar is_of_duplicate: the present successor is a duplicate.
+    :ivar has_duplicate_worked: that duplicate has worked before ``ended_ms``, and so probably in another cluster.
+    :ivar runs_until_ms: a further process was refused while the duplicate had the number. It may be the node, and
+        counts as running until this time.
+    :ivar is_of_rival: the duplicate has another name.
     """
 
     incarnation: int
@@ -60,8 +60,8 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
     is_unprobed: bool = False
     was_down: bool = False
     failed_starts: int = 0
-    is_of_twin: bool = False
-    has_twin_worked: bool = False
+    is_of_duplicate: bool = False
+    has_duplicate_worked: bool = False
     runs_until_ms: int = 0
     sightings: Sightings = Sightings()
     last_start_ms: int = 0
@@ -70,8 +70,8 @@ class Death(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def is_of_namesake(self) -> bool:
-        """Whether the successor is a twin with the name of the node."""
-        return self.is_of_twin and not self.is_of_rival
+        """Whether the successor is a duplicate with the name of the node."""
+        return self.is_of_duplicate and not self.is_of_rival
 
     @property
     def is_unseen(self) -> bool:
@@ -110,35 +110,37 @@ class Deaths:
         return self.is_held_dead_by_name(node) and self.by_node[node].was_down
 
     def is_beyond_doubt(self, node: int) -> bool:
-        """Return whether a node is held dead, and its successor is a twin, is slow, or follows a failed start."""
+        """Return whether a node is held dead, and its successor is a duplicate, is slow, or follows a failed start."""
         if not self.is_held_dead(node):
             return False
         death = self.by_node[node]
-        return death.is_of_twin or death.is_slow or death.failed_starts > 0
+        return death.is_of_duplicate or death.is_slow or death.failed_starts > 0
 
     def is_awaiting_work(self, node: int) -> bool:
         """Return whether a node has a successor that has not been seen working."""
         return node in self.by_node and bool(self.by_node[node].died_ms)
 
     def is_displaced(self, node: int) -> bool:
-        """Return whether a node is dead, and a twin with its name has its number."""
+        """Return whether a node is dead, and a duplicate with its name has its number."""
         death = self.by_node.get(node)
         return death is not None and death.is_of_namesake and death.is_confirmed
 
-    def has_unseen_twin(self, node: int) -> bool:
-        """Return whether a twin has the number and the name of a node, and neither is known to work with the others."""
+    def has_unseen_duplicate(self, node: int) -> bool:
+        """Return whether a duplicate has the number and name of a node, and neither is known to work with others."""
         death = self.by_node.get(node)
         return death is not None and death.is_of_namesake and death.is_unseen and not death.runs_until_ms
 
-    def twins_without_work(self) -> set[int]:
-        """Return the nodes whose number a twin has that is not known to have worked elsewhere."""
-        return {node for node, death in self.by_node.items() if death.is_of_twin and not death.has_twin_worked}
+    def duplicates_without_work(self) -> set[int]:
+        """Return the nodes whose number a duplicate has that is not known to have worked elsewhere."""
+        return {
+            node for node, death in self.by_node.items() if death.is_of_duplicate and not death.has_duplicate_worked
+        }
 
     def is_held_dead(self, node: int) -> bool:
         """Return whether the others hold a node dead, and its successor would show that it works, if it did."""
         death = self.by_node.get(node)
         # An idle node without Swim has nothing to publish.
-        return death is not None and death.is_confirmed and (death.is_of_twin or self._members[node].reports_swim)
+        return death is not None and death.is_confirmed and (death.is_of_duplicate or self._members[node].reports_swim)
 
     def is_held_dead_by_name(self, node: int) -> bool:
         """Return whether a node is held dead, and no rival has given its number another name.
@@ -164,14 +166,16 @@ class Deaths:
             self._note_running(node, self.by_node[node])
         if member is None or member.name != refused.name or not refused.is_node_itself:
             return
-        if member.incarnation in member.twins_ms and member.stream == TALKING:
-            # After a restart of the daemon, the twin can connect first. Only Swim then shows the end of the node.
-            unnoticed = Death(refused.incarnation, now_ms, died_ms=now_ms, is_of_twin=True, has_twin_worked=True)
+        if member.incarnation in member.duplicates_ms and member.stream == TALKING:
+            # After a restart of the daemon, the duplicate can connect first. Only Swim then shows the end of the node.
+            unnoticed = Death(
+                refused.incarnation, now_ms, died_ms=now_ms, is_of_duplicate=True, has_duplicate_worked=True
+            )
             self._note_running(node, self.by_node.get(node, unnoticed))
-        if refused.incarnation not in member.twins_ms:
-            newest = [*member.twins_ms.items(), (refused.incarnation, now_ms)][-_MAX_TWINS:]
+        if refused.incarnation not in member.duplicates_ms:
+            newest = [*member.duplicates_ms.items(), (refused.incarnation, now_ms)][-_MAX_DUPLICATES:]
             # The mapping is replaced, because the copies for keyframes share it.
-            member.twins_ms = dict(newest)
+            member.duplicates_ms = dict(newest)
 
     def _note_running(self, node: int, death: Death) -> None:
         self.by_node[node] = replace(death, runs_until_ms=self._time.now_ms + RETRYING_MS)
@@ -183,7 +187,9 @@ class Deaths:
         ended_ms = min(member.away_ms or NEVER_MS, self._time.may_be_from_ms)
         if member.stream == SILENT:
             # A restart can be refused after the end of a host, until the daemon notices the silence.
-            member.twins_ms = {twin: at_ms for twin, at_ms in member.twins_ms.items() if at_ms < ended_ms}
+            member.duplicates_ms = {
+                duplicate: at_ms for duplicate, at_ms in member.duplicates_ms.items() if at_ms < ended_ms
+            }
         death = self.by_node.get(node)
         if member.incarnation is not None and (death is None or not self._is_unproven(node, death)):
             self.by_node[node] = Death(member.incarnation, ended_ms)
@@ -208,7 +214,7 @@ class Deaths:
         now_ms = self._time.now_ms
         # The process may have ended at any time since the daemon has ended its stream.
         died_ms = now_ms if before.stream == INTERRUPTED else before.away_ms or now_ms
-        was_displaced = death.is_of_twin and death.is_confirmed
+        was_displaced = death.is_of_duplicate and death.is_confirmed
         # After the cluster has accepted a new name, the next process with that name is an ordinary restart.
         has_taken_over = self._has_rival(node) and member.name != before.name
         is_rival = has_taken_over or self._contests.is_intruder(node)
@@ -217,11 +223,11 @@ class Deaths:
             died_ms=death.died_ms or died_ms,
             is_unprobed=death.is_unprobed or self._is_unprobed(node),
             was_down=death.was_down or was_dead or was_displaced or now_ms - died_ms >= _OVERDUE_MS,
-            failed_starts=death.failed_starts + (bool(death.died_ms) and not death.is_of_twin),
+            failed_starts=death.failed_starts + (bool(death.died_ms) and not death.is_of_duplicate),
             last_start_ms=died_ms - before.process_ms,
-            is_of_twin=is_rival or publisher.incarnation in before.twins_ms,
+            is_of_duplicate=is_rival or publisher.incarnation in before.duplicates_ms,
             is_of_rival=is_rival,
-            has_twin_worked=not member.is_new,
+            has_duplicate_worked=not member.is_new,
             runs_until_ms=0,
         )
 
@@ -247,14 +253,14 @@ class Deaths:
         """Process a Swim event of a present process, which happened at this time of the log."""
         own_death = self.by_node.get(event.node)
         node = event.data["node"]
-        if own_death is not None and own_death.died_ms and not own_death.is_of_twin:
+        if own_death is not None and own_death.died_ms and not own_death.is_of_duplicate:
             self.end(event.node)
         elif node != event.node:
             self.note_activity(event.node, at_ms)
 
-        if event.kind == "Confirm" and node not in self.by_node and self._exposes_twin(event.node, node, at_ms):
+        if event.kind == "Confirm" and node not in self.by_node and self._exposes_duplicate(event.node, node, at_ms):
             taken_ms = self._members[node].process_ms
-            self.by_node[node] = Death(_UNKNOWN_PROCESS, ended_ms=taken_ms, died_ms=taken_ms, is_of_twin=True)
+            self.by_node[node] = Death(_UNKNOWN_PROCESS, ended_ms=taken_ms, died_ms=taken_ms, is_of_duplicate=True)
         death = self.by_node.get(node)
         if death is None or node == event.node or at_ms < death.ended_ms - DATING_MS or self.is_intruder(event.node):
             return
@@ -266,29 +272,35 @@ class Deaths:
             self.by_node[node] = replace(death, confirmed_ms=confirmed_ms, sightings=sightings)
             self._on_change(node)
 
-    def _exposes_twin(self, reporter: int, node: int, at_ms: int) -> bool:
-        """Return whether the confirmation of a node shows, however late, that a twin has taken its number.
+    def _exposes_duplicate(self, reporter: int, node: int, at_ms: int) -> bool:
+        """Return whether the confirmation of a node shows, however late, that a duplicate has taken its number.
 
-        The others may have ceased to probe the node. One that restarts probes it again, and does not reach the twin.
+        The others may have ceased to probe the node. One that restarts probes it again, and does not reach the
+        duplicate.
         """
         member = self._members.get(node)
         witness = self._members.get(reporter)
         if member is None or witness is None or member.stream != TALKING:
             return False
-        may_be_twin = member.incarnation in member.twins_ms and not (member.written_ms or member.has_contact)
-        return may_be_twin and witness.process_ms > member.process_ms and witness.may_be_starting(at_ms)
+        may_be_duplicate = member.incarnation in member.duplicates_ms and not (member.written_ms or member.has_contact)
+        return may_be_duplicate and witness.process_ms > member.process_ms and witness.may_be_starting(at_ms)
 
     def is_intruder(self, node: int) -> bool:
         """Return whether a node may belong to another cluster, whose nodes see each other alive, too."""
         death = self.by_node.get(node)
-        return (death is not None and death.is_of_twin and death.is_unseen) or self._contests.is_intruder(node)
+        return (death is not None and death.is_of_duplicate and death.is_unseen) or self._contests.is_intruder(node)
 
     def note_activity(self, node: int, at_ms: int) -> None:
         """Record that the process of a node has worked with some cluster at this time."""
         death = self.by_node.get(node)
         # In a deploy, the successor can begin to work before the log shows the end of the old process.
-        if death is not None and death.is_of_twin and at_ms < death.ended_ms - DATING_MS and not death.has_twin_worked:
-            self.by_node[node] = replace(death, has_twin_worked=True)
+        if (
+            death is not None
+            and death.is_of_duplicate
+            and at_ms < death.ended_ms - DATING_MS
+            and not death.has_duplicate_worked
+        ):
+            self.by_node[node] = replace(death, has_duplicate_worked=True)
 
     def note_teamwork(self, node: int) -> None:
         """Record that the process of a node has won an election, or has written together with its leader."""
@@ -297,8 +309,8 @@ class Deaths:
             return
         member = self._members[node]
         # The shards of another cluster have the same numbers. The buffered events that show such work come first.
-        may_work_elsewhere = death.has_twin_worked or member.lost_ms or death.runs_until_ms
-        if not (death.is_of_twin and may_work_elsewhere):
+        may_work_elsewhere = death.has_duplicate_worked or member.lost_ms or death.runs_until_ms
+        if not (death.is_of_duplicate and may_work_elsewhere):
             self.end(node)
 
     def process_second(self) -> None:

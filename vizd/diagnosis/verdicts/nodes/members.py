@@ -44,7 +44,7 @@ VOUCHED = "vouched"
 UNSEEN = "unseen"
 """It sends no data, and may run."""
 GONE = "gone"
-"""Its process has ended. A twin, or a process that does not work yet, may have its number."""
+"""Its process has ended. A duplicate, or a process that does not work yet, may have its number."""
 
 APPLYING_MS = 3_000
 """A follower applies and reports a write within this time, unless its events come from a backlog."""

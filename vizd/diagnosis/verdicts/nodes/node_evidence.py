@@ -69,7 +69,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar former_left_ms: when that process left; ``None`` if it has not left in order.
     :ivar awaits_contact: it has restarted, and has not been seen working with another node since.
     :ivar is_new: this process had never published before ``process_ms``.
-    :ivar twins_ms: when each process with the same name was first known to be refused, by its incarnation.
+    :ivar duplicates_ms: when each process with the same name was first known to be refused, by its incarnation.
     :ivar stream: one of ``status.STREAMS``.
     :ivar stream_ms: when ``stream`` last changed.
     :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
@@ -169,7 +169,7 @@ class Member(msgspec.Struct, array_like=True):
     written_ms: int = 0
     followed_ms: int = 0
     deposed_ms: int = 0
-    twins_ms: dict[int, int] = {}
+    duplicates_ms: dict[int, int] = {}
     gap_from_ms: int = 0
     voters: int = 0
     first_swim_ms: int = NEVER_MS

@@ -41,7 +41,7 @@ class StreamMarks:
             members.contests.process_stream_change(mark)
         node = publisher.node
         member = members.evidence.get(node)
-        # An operator can ask to forget a node. While its number is talking, that only accepts a twin.
+        # An operator can ask to forget a node. While its number is talking, that only accepts a duplicate.
         if mark.end == FORGOTTEN:
             if mark.forgets_node and member is not None and member.stream != TALKING:
                 members.forget(node, by_operator=True)
@@ -113,7 +113,7 @@ class StreamMarks:
             reports_swim=before.reports_swim,
             reports_engines=before.reports_engines,
             had_full_disk=before.had_full_disk,
-            twins_ms=before.twins_ms,
+            duplicates_ms=before.duplicates_ms,
             # A reporter that is forgotten can never withdraw its confirmation.
             confirmed_ms={reporter: at_ms for reporter, at_ms in before.confirmed_ms.items() if reporter in members},
         )

@@ -103,7 +103,7 @@ class ReplicaFsyncs:
             return
         leader = shard.leadership.current_winner(members)
         if {node, leader} <= writing_replicas(shard, self._time):
-            # The fsyncs of a twin may belong to another cluster. ``deaths`` judges that.
+            # The fsyncs of a duplicate may belong to another cluster. ``deaths`` judges that.
             members.deaths.note_teamwork(node)
             if node != leader and not members.deaths.is_intruder(node):
                 members[node].note_contact()
