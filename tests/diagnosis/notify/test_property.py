@@ -318,7 +318,7 @@ class Night:
 
 
 class PropertyTests(SynchronousTestCase):
-    def test_receivers_know_the_stake_get_few_messages_and_keep_no_alert(self) -> None:
+    def test_receivers_know_the_briefing_get_few_messages_and_keep_no_alert(self) -> None:
         checked_beliefs = 0
         for seed in range(RUNS):
             night = Night(seed)

@@ -119,7 +119,7 @@ class ContentTests(ScheduleCase):
         self.assertTrue(message.body.endswith("…\n\nIncident: 0\n\nhttps://viz.example/?incident=0"))
 
 
-class StakeTests(ScheduleCase):
+class BriefingTests(ScheduleCase):
     def test_a_message_is_due_at_the_severity_and_at_the_end(self) -> None:
         versions = opened("x", "warning"), opened("x"), opened("x", "warning"), opened("x"), ended("x"), ended("x")
         self.assertEqual(list(map(self.title, versions)), [None, "CRITICAL: x.", None, None, "ENDED: x.", None])
@@ -157,13 +157,13 @@ class StakeTests(ScheduleCase):
         [better] = self.during(20, opened("x", stopped=3))
         self.assertIn("Fewer shards are affected.\n3 shards take no writes.", better.body)
 
-    def test_a_notice_that_waits_for_a_lower_stake_has_the_newest_text(self) -> None:
+    def test_a_notice_that_waits_for_a_lower_briefing_has_the_newest_text(self) -> None:
         notice = Notice("x")
         first = replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),))
         notice.update(first, now_s=0)
         notice.follow(first, since_s=0, circumstances=Circumstances(now_ms=0))
         notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
-        self.assertEqual((notice.stake.shards, notice.lines[0]), (12, "3 shards take no writes."))
+        self.assertEqual((notice.briefing.shards, notice.lines[0]), (12, "3 shards take no writes."))
         self.assertEqual(notice.advice, ["What to do: Start node 2."])
         self.assertNotIn("node 3", " ".join(notice.lines))
 

@@ -29,19 +29,24 @@ def version(*faults: tuple[str, int], stopped: int = 0, stop_ms: int = 0) -> Inc
 class UpgradeTests(ScheduleCase):
     receiver = "pager"
 
-    def upgrade(self, incident: Incident, stake: dict[str, Any], pager: dict[str, Any], **fields: Any) -> None:
-        """Start with a record whose notice has a stake. Unless ``pager`` says otherwise, the pager has confirmed it."""
-        stake = UNCOUNTED | stake
-        knowledge = {"confirmed": stake, "attempted": stake, "confirmed_s": self.now_s, "alerts": ["old 1", "old 2"]}
+    def upgrade(self, incident: Incident, briefing: dict[str, Any], pager: dict[str, Any], **fields: Any) -> None:
+        """Start with a record whose notice has a briefing. By default, the pager has confirmed it."""
+        briefing = UNCOUNTED | briefing
+        knowledge = {
+            "confirmed": briefing,
+            "attempted": briefing,
+            "confirmed_s": self.now_s,
+            "alerts": ["old 1", "old 2"],
+        }
         notice = {
             "id": "x",
             "level": 3,
-            "outage": {"shards": stake["shards"], "stops": stake["stops"], "paged_s": self.now_s - 100},
-            "shards": list(range(stake["shards"])),
+            "outage": {"shards": briefing["shards"], "stops": briefing["stops"], "paged_s": self.now_s - 100},
+            "shards": list(range(briefing["shards"])),
             "knowledge": {"pager": knowledge | pager},
             "reported_nodes": {},
             "failed_nodes": [],
-            **{name: stake[name] for name in ("may_have_lost_data", "is_forecast", "deaths")},
+            **{name: briefing[name] for name in ("may_have_lost_data", "is_forecast", "deaths")},
         }
         record = {"format": 2, "notices": {"x": notice | fields}, "now_s": self.now_s, "severity": "critical"}
         self.start(incident, stored=json.dumps(record).encode())

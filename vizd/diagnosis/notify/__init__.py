@@ -13,7 +13,7 @@ These modules decide what is sent, and when. They have no clock and no I/O.
 
 - ``schedule`` follows the incidents. ``inputs`` defines what else it needs to know.
 - ``schedules`` has one schedule for each severity of the receivers. ``moves`` takes a receiver from one to another.
-- ``notice`` keeps the text about one incident, and ``stake`` what a receiver has to know of it. ``Known``, in
+- ``notice`` keeps the text about one incident, and ``briefing`` what a receiver has to know of it. ``Known``, in
   ``vizd.diagnosis.incidents.response``, decides what is news. ``basis`` says which log and which rules have found it.
 - ``outbox`` compares this with what one receiver has confirmed, and ``message`` puts the difference into words.
   ``focus`` puts new faults first, and ``routing`` has the facts for programs.

@@ -10,9 +10,9 @@ may drop the text of a request for an open alert. So if the loss has grown since
 
 from collections.abc import Callable, Mapping
 
+from vizd.diagnosis.notify.briefing import ENDED, NOTHING
 from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.notice import Knowledge, Notice
-from vizd.diagnosis.notify.stake import ENDED, NOTHING
 from vizd.diagnosis.notify.state import Addressee
 
 __all__ = ["Alerts", "create_alerts"]
@@ -132,7 +132,7 @@ class _PagerAlerts(Alerts):
             self._record_end_alert(notice, alert)
             return
         super().record_attempt(notice, alert, is_bad=is_bad)
-        losses = notice.stake.losses
+        losses = notice.briefing.losses
         new_losses = losses - knowledge.confirmed.reports
         if new_losses and self._leaves_loss_open:
             # An earlier attempt may not have arrived, so this one counts.
@@ -148,7 +148,7 @@ class _PagerAlerts(Alerts):
         if alert not in knowledge.alerts:
             self._add(knowledge, alert)
             knowledge.end_alert = alert
-            knowledge.losses_by_alert[alert] = notice.stake.losses
+            knowledge.losses_by_alert[alert] = notice.briefing.losses
             # It may not arrive. So it names nothing, and is tried again until the end is confirmed.
             knowledge.places_by_alert[alert] = frozenset()
             self._on_change()
@@ -175,7 +175,7 @@ class _PagerAlerts(Alerts):
         return self._has_unknown_loss(notice) or self.has_grown_loss(notice)
 
     def _has_unknown_loss(self, notice: Notice) -> bool:
-        return notice.has_ended_with_loss and notice.stake.has_loss_beyond(self._knowledge(notice).confirmed)
+        return notice.has_ended_with_loss and notice.briefing.has_loss_beyond(self._knowledge(notice).confirmed)
 
     def has_grown_loss(self, notice: Notice) -> bool:
         knowledge = self._knowledge(notice)
@@ -235,7 +235,7 @@ class _PagerAlerts(Alerts):
     def _about_loss(self, notice: Notice) -> list[str]:
         """Return the alerts of a notice that only a person may resolve; none if the loss is disproved."""
         knowledge = self._knowledge(notice)
-        losses = notice.stake.losses
+        losses = notice.briefing.losses
         return [alert for alert in knowledge.alerts if losses & knowledge.losses_by_alert.get(alert, frozenset())]
 
 

@@ -10,12 +10,12 @@ from collections.abc import Callable, Sequence
 
 from vizd.diagnosis.deliveries.failures import DueReport, Failure
 from vizd.diagnosis.deliveries.fold import Deliveries
+from vizd.diagnosis.notify.briefing import ENDED, level_of
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Hold, Message, compose
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.recorder import Offer, Recorder, Result
 from vizd.diagnosis.notify.schedules import Subscriber
-from vizd.diagnosis.notify.stake import ENDED, level_of
 from vizd.eventlog.deliveries import ListedReceiver, Reported, Roster
 from vizd.messages.notifications import PAGE, is_below_critical
 

@@ -141,6 +141,6 @@ class RecipientGroups:
 
     def _know_the_same(self, one: Knowledge, other: Knowledge) -> bool:
         have_same_alerts = (one.alerts, one.losses_by_alert) == (other.alerts, other.losses_by_alert)
-        have_same_stakes = (one.confirmed, one.attempted) == (other.confirmed, other.attempted)
+        have_same_briefings = (one.confirmed, one.attempted) == (other.confirmed, other.attempted)
         know_same_acknowledgement = one.acknowledged_ms == other.acknowledged_ms
-        return have_same_stakes and know_same_acknowledgement and (have_same_alerts or not self._receiver.is_pager)
+        return have_same_briefings and know_same_acknowledgement and (have_same_alerts or not self._receiver.is_pager)

@@ -7,7 +7,7 @@ from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.silenced import Silenced
 from vizd.diagnosis.notify.basis import Basis
-from vizd.diagnosis.notify.stake import level_of
+from vizd.diagnosis.notify.briefing import level_of
 from vizd.diagnosis.verdicts.pause import NO_PAUSE, Pause
 from vizd.state.silences import Silence
 

@@ -6,10 +6,10 @@ from enum import IntEnum
 from typing import Any, Literal, NamedTuple
 
 from vizd.diagnosis.notify.audience import EVERYONE, Audience
+from vizd.diagnosis.notify.briefing import ENDED, level_of, severity_of
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.routing import link_of, routing_of
-from vizd.diagnosis.notify.stake import ENDED, level_of, severity_of
 from vizd.diagnosis.verdicts.phrases import inflected
 from vizd.eventlog.deliveries import Subject
 from vizd.messages.notifications import PAGE
@@ -241,7 +241,7 @@ def _change(notice: Notice, news: News, is_loss_disproved: bool) -> str:
         return "Reminder: this incident is still open."
     if news is News.BETTER and is_loss_disproved:
         return "No writes are lost after all. The incident is still open."
-    if news is News.BETTER and notice.stake.shards:
+    if news is News.BETTER and notice.briefing.shards:
         return "Fewer shards are affected."
     if news is News.BETTER:
         recovery = "Writes are no longer at risk." if notice.is_only_possible else "Writes are back."

@@ -10,10 +10,10 @@ from copy import deepcopy
 import msgspec
 
 from vizd.diagnosis.incidents.response.faults import ANY_LOSS
+from vizd.diagnosis.notify.briefing import ENDED, NOTHING, Briefing, Report
 from vizd.diagnosis.notify.notice import Knowledge, Notice
 from vizd.diagnosis.notify.outbox import has_reached
 from vizd.diagnosis.notify.pace import Pace
-from vizd.diagnosis.notify.stake import ENDED, NOTHING, Report, Stake
 from vizd.diagnosis.notify.state import Addressee, State, adopt_alerts, receiver_key_of
 
 __all__ = ["move_receivers"]
@@ -63,22 +63,22 @@ def _take[T](table: dict[str, T], receiver_key: str) -> dict[str, T]:
 
 
 def _knowing_end(notice: Notice) -> Knowledge:
-    return Knowledge(confirmed=notice.stake, attempted=notice.stake)
+    return Knowledge(confirmed=notice.briefing, attempted=notice.briefing)
 
 
 def _hand_over(knowledge: Knowledge, key: str, old: Notice, new: Notice) -> None:
     """Give the knowledge about a notice to another notice about the same incident."""
-    knowledge.confirmed = _translated(knowledge.confirmed, old.stake, new.stake)
-    knowledge.attempted = _translated(knowledge.attempted, old.stake, new.stake)
+    knowledge.confirmed = _translated(knowledge.confirmed, old.briefing, new.briefing)
+    knowledge.attempted = _translated(knowledge.attempted, old.briefing, new.briefing)
     for alert, losses in knowledge.losses_by_alert.items():
-        knowledge.losses_by_alert[alert] = _same_faults(losses, new.stake)
+        knowledge.losses_by_alert[alert] = _same_faults(losses, new.briefing)
     # After two records were joined, both notices can have alerts of the receiver.
     knowledge.alerts = list(dict.fromkeys([*new.known_by(key).alerts, *knowledge.alerts]))
     new.knowledge[key] = knowledge
 
 
-def _translated(known: Stake, old: Stake, new: Stake) -> Stake:
-    """Return a stake from which the same news is due. Notices that began at different times report differently."""
+def _translated(known: Briefing, old: Briefing, new: Briefing) -> Briefing:
+    """Return a briefing from which the same news is due. Notices that began at different times report differently."""
     if known == NOTHING:
         return NOTHING
     missed = {report.fault for report in old.reports - known.reports}
@@ -86,10 +86,10 @@ def _translated(known: Stake, old: Stake, new: Stake) -> Stake:
     # The receiver has yet to learn that these are disproved.
     disproved = known.losses - old.reports
     shards = new.shards if known.shards == old.shards else known.shards
-    return Stake(new.level if known.level == old.level else known.level, shards, disproved | reports)
+    return Briefing(new.level if known.level == old.level else known.level, shards, disproved | reports)
 
 
-def _same_faults(reports: frozenset[Report], stake: Stake) -> frozenset[Report]:
-    """Return the reports of a stake about the faults of other reports."""
+def _same_faults(reports: frozenset[Report], briefing: Briefing) -> frozenset[Report]:
+    """Return the reports of a briefing about the faults of other reports."""
     faults = {report.fault for report in reports}
-    return frozenset(each for each in stake.reports if each.fault in faults or ANY_LOSS in (each.fault, *faults))
+    return frozenset(each for each in briefing.reports if each.fault in faults or ANY_LOSS in (each.fault, *faults))

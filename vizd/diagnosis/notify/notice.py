@@ -1,4 +1,4 @@
-"""The notifier's own copy of an incident: its sentences, its stake, and what each receiver knows of it.
+"""The notifier's own copy of an incident: its sentences, its briefing, and what each receiver knows of it.
 
 A receiver may need the end of an incident when the log no longer has that incident, as after a long failure of the
 receiver, or after the loss of the log. So a ``Notice`` has all that a message needs, and is stored apart from the log.
@@ -18,7 +18,7 @@ from vizd.diagnosis.incidents.response.known_outage import outage_size
 from vizd.diagnosis.incidents.response.silenced import PlannedWork
 from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.diagnosis.notify.basis import Basis
-from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, Report, Stake, level_of
+from vizd.diagnosis.notify.briefing import CRITICAL, ENDED, NOTHING, Briefing, Report, level_of
 from vizd.diagnosis.verdicts.phrases import duration_text
 
 __all__ = ["Knowledge", "Notice", "advice_lines"]
@@ -37,8 +37,8 @@ type _Places = frozenset[tuple[int | None, int | None]]
 class Knowledge(msgspec.Struct):
     """What one receiver knows about one incident.
 
-    :ivar confirmed: the stake in the last message that it has accepted, at ``confirmed_s``.
-    :ivar attempted: the stake in the last message that was sent to it. It may have arrived without an answer.
+    :ivar confirmed: the briefing in the last message that it has accepted, at ``confirmed_s``.
+    :ivar attempted: the briefing in the last message that was sent to it. It may have arrived without an answer.
     :ivar alerts: the keys of the alerts that may be open for the incident, the oldest first.
     :ivar losses_by_alert: the possible losses of data, by the key of the alert that has first reported them.
     :ivar places_by_alert: which losses the text of each of these alerts has. Release 3.2.0 has not stored that.
@@ -49,9 +49,9 @@ class Knowledge(msgspec.Struct):
     :ivar acknowledging_ms: that of the acknowledgement whose message is on its way; 0 if none is.
     """
 
-    confirmed: Stake = NOTHING
+    confirmed: Briefing = NOTHING
     confirmed_s: float = 0
-    attempted: Stake = NOTHING
+    attempted: Briefing = NOTHING
     alerts: list[str] = []
     is_muted: bool = False
     is_sending: bool = False
@@ -145,14 +145,14 @@ class Notice(msgspec.Struct):
         return self.id.partition(_ENDED_MARK)[0]
 
     @property
-    def stake(self) -> Stake:
+    def briefing(self) -> Briefing:
         """What each receiver should know."""
-        return Stake(self.level, 0 if self.level == ENDED else self.known.outage.size, self.reports)
+        return Briefing(self.level, 0 if self.level == ENDED else self.known.outage.size, self.reports)
 
     @property
     def has_ended_with_loss(self) -> bool:
         """Whether it has ended, and data may still be lost."""
-        return self.level == ENDED and bool(self.stake.losses)
+        return self.level == ENDED and bool(self.briefing.losses)
 
     @property
     def has_recovered(self) -> bool:
@@ -308,7 +308,7 @@ class Notice(msgspec.Struct):
         return notice
 
     def include(self, part: Notice, shared_shards: int) -> None:
-        """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
+        """Add the briefing of an incident that has become a part of this one, and what the receivers know about it."""
         held_faults = self._held_faults | part._held_faults
         self.level = max(self.level, part.level)
         self.known.include(part.known, shared_shards)

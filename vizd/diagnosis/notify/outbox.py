@@ -1,7 +1,7 @@
 """Chooses the next message for one receiver, and records what the receiver has confirmed.
 
-Nothing waits in an outbox. A ``Notice`` has the stake of an incident, which is what a receiver should know, and the
-stake that each receiver has confirmed. Their difference is due. So all that happens while a receiver waits or fails
+Nothing waits in an outbox. A ``Notice`` has the briefing of an incident, which is what a receiver should know, and the
+briefing that each receiver has confirmed. Their difference is due. So all that happens while a receiver waits or fails
 becomes one message.
 """
 
@@ -12,12 +12,12 @@ from msgspec.structs import replace
 
 from vizd.diagnosis.incidents.response.faults import GROWTH, Fault
 from vizd.diagnosis.notify.alerts import create_alerts
+from vizd.diagnosis.notify.briefing import CRITICAL, ENDED, NOTHING, level_of
 from vizd.diagnosis.notify.focus import focused
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Hold, Message, News, compose, subject_of
 from vizd.diagnosis.notify.notice import Knowledge, Notice
 from vizd.diagnosis.notify.pace import Pace, Urgency
-from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, level_of
 from vizd.diagnosis.notify.state import Addressee
 from vizd.messages.notifications import PAGE
 
@@ -56,25 +56,25 @@ class _Due(NamedTuple):
 
     @property
     def has_unknown_loss(self) -> bool:
-        return self.notice.stake.has_loss_beyond(self.knowledge.confirmed)
+        return self.notice.briefing.has_loss_beyond(self.knowledge.confirmed)
 
     @property
     def is_new(self) -> bool:
         """Whether it is bad news that no earlier attempt has had."""
-        stake = self.notice.stake
+        briefing = self.notice.briefing
         attempted = self.knowledge.attempted
-        return self.is_bad and (stake.is_beyond(attempted) or stake.has_loss_beyond(attempted))
+        return self.is_bad and (briefing.is_beyond(attempted) or briefing.has_loss_beyond(attempted))
 
     @property
     def urgency(self) -> Urgency:
         if self.has_unknown_loss:
             return Urgency.OUTAGE
-        stake = self.notice.stake
-        faults = stake.faults_beyond(self.knowledge.confirmed)
+        briefing = self.notice.briefing
+        faults = briefing.faults_beyond(self.knowledge.confirmed)
         # Shards that stop one by one must leave the reserves to new faults.
-        if not self.news.is_bad or stake.level != CRITICAL or faults == {GROWTH}:
+        if not self.news.is_bad or briefing.level != CRITICAL or faults == {GROWTH}:
             return Urgency.ANY
-        return Urgency.OUTAGE if stake.shards else Urgency.CRITICAL
+        return Urgency.OUTAGE if briefing.shards else Urgency.CRITICAL
 
     def rank(self) -> tuple[int, bool, bool, int, News]:
         """Return the sort key within a message: by urgency; then bad news first and ends last; then by level."""
@@ -127,14 +127,16 @@ class Outbox:
     def update_muting(self, notice: Notice, situation: Situation) -> None:
         """Decide whether a silence holds back the messages about a notice."""
         knowledge = self._knowledge(notice)
-        stake = notice.stake
+        briefing = notice.briefing
         known = knowledge.confirmed
         is_muted = notice.planned_work.mutes(
             notice.nodes,
             situation.silenced,
             was_muted=knowledge.is_muted,
             is_ending=notice.is_ending,
-            concerns_users=bool(stake.shards or known.shards or stake.has_outage_beyond(known) or stake.losses),
+            concerns_users=bool(
+                briefing.shards or known.shards or briefing.has_outage_beyond(known) or briefing.losses
+            ),
         )
         if is_muted != knowledge.is_muted:
             knowledge.is_muted = is_muted
@@ -149,7 +151,7 @@ class Outbox:
         knowledge = self._knowledge(notice)
         needs_request = self._concerns(notice) and self.alerts.needs_end(notice)
         if not needs_request and not knowledge.is_sending and not self.knows_end(notice):
-            knowledge.confirmed = notice.stake
+            knowledge.confirmed = notice.briefing
             self._on_change()
 
     # Sending.
@@ -172,8 +174,8 @@ class Outbox:
                 continue
             knowledge = self._knowledge(notice)
             news = self._news_of_open(notice, now_s, situation)
-            if faults and not notice.stake.is_beyond(knowledge.confirmed):
-                # A further fault does not get into the stake while its silence lasts.
+            if faults and not notice.briefing.is_beyond(knowledge.confirmed):
+                # A further fault does not get into the briefing while its silence lasts.
                 nodes = [fault.node for fault in faults if fault.node is not None]
                 waiting.append((notice, News.WORSE, situation.name_silences(nodes)))
             elif news is not None and knowledge.is_muted and not knowledge.is_sending and self._takes(notice, news):
@@ -217,7 +219,7 @@ class Outbox:
         all_due = [due for due in all_due if due.has_unknown_loss == first.has_unknown_loss]
         # The title has to name a loss that has grown.
         all_due = [first] if first.is_grown_loss else [due for due in all_due if not due.is_grown_loss]
-        has_bad_news = any(due.notice.stake.is_beyond(due.knowledge.attempted) for due in all_due)
+        has_bad_news = any(due.notice.briefing.is_beyond(due.knowledge.attempted) for due in all_due)
         if not self._pace.try_acquire(now_s, first.urgency, has_bad_news=has_bad_news):
             if self._pace.may_request(now_s):
                 self._over_quota = [(due.notice, due.news) for due in all_due]
@@ -240,7 +242,7 @@ class Outbox:
         """Return a notice whose text names the faults that the receiver does not know."""
         if due.is_grown_loss:
             return replace(due.notice, title=due.notice.loss_title or due.notice.title)
-        faults = due.notice.stake.faults_beyond(due.knowledge.confirmed)
+        faults = due.notice.briefing.faults_beyond(due.knowledge.confirmed)
         if not (due.news.is_bad and faults):
             return due.notice
         return focused(due.notice, situation.describe_faults(due.notice.id, faults), is_known=due.news is News.WORSE)
@@ -252,8 +254,8 @@ class Outbox:
             if self._takes(due.notice, due.news):
                 remaining.append(due)
             else:
-                due.knowledge.attempted = due.notice.stake
-                due.knowledge.confirmed = due.notice.stake
+                due.knowledge.attempted = due.notice.briefing
+                due.knowledge.confirmed = due.notice.briefing
                 self._on_change()
         return remaining
 
@@ -287,14 +289,14 @@ class Outbox:
         """Return the news about an open incident, even if it has to wait."""
         knowledge = self._knowledge(notice)
         known = knowledge.confirmed
-        if notice.stake.is_beyond(known):
+        if notice.briefing.is_beyond(known):
             return News.NEW if known == NOTHING else News.WORSE
         # Until the nodes have reconnected, the text describes the time before the start. A caveat says so.
         if situation.has_just_resumed and not situation.caveat:
             return None
-        # Good news that has waited for its quota can be outdated. The stake is then about to change again.
+        # Good news that has waited for its quota can be outdated. The briefing is then about to change again.
         has_halved = notice.known.outage.has_halved(notice.shards_now)
-        if notice.stake.is_better_than(known) and not has_halved and self._is_outage_counted(notice):
+        if notice.briefing.is_better_than(known) and not has_halved and self._is_outage_counted(notice):
             return News.BETTER
         repeat_s = self._settings.repeat_s
         is_still_critical = notice.level == CRITICAL and not notice.is_ending
@@ -308,8 +310,8 @@ class Outbox:
         knowledge = due.knowledge
         knowledge.is_sending = True
         due.notice.note_message()
-        if knowledge.attempted != due.notice.stake:
-            knowledge.attempted = due.notice.stake
+        if knowledge.attempted != due.notice.briefing:
+            knowledge.attempted = due.notice.briefing
             self._on_change()
         self.alerts.record_attempt(due.notice, alert, is_bad=due.is_bad)
 
@@ -325,7 +327,7 @@ class Outbox:
             still_open=len(other_open_ids) + situation.count_open_elsewhere(self._settings.severity),
             news=news,
             caveat=situation.caveat,
-            is_loss_disproved=bool(self._knowledge(first).confirmed.losses) and not first.stake.losses,
+            is_loss_disproved=bool(self._knowledge(first).confirmed.losses) and not first.briefing.losses,
             leaves_loss_open=self.alerts.mentions_open_loss(has_pager=self._has_pager()),
         )
         if message.kind == "success" and situation.is_in_doubt:

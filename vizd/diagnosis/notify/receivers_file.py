@@ -5,10 +5,10 @@ from functools import cache
 from pathlib import Path
 
 from vizd.diagnosis.notify.attempt import watch_libraries
+from vizd.diagnosis.notify.briefing import level_of
 from vizd.diagnosis.notify.line_checks import check_line
 from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_line import split_line, without_comment
-from vizd.diagnosis.notify.stake import level_of
 from vizd.util.text_file import decode_text, read_limited, read_pipe, split_lines
 
 __all__ = [

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote
 
+from vizd.diagnosis.notify.briefing import ENDED
 from vizd.diagnosis.notify.notice import Notice
-from vizd.diagnosis.notify.stake import ENDED
 
 __all__ = ["link_of", "routing_of"]
 

@@ -1,6 +1,6 @@
 """Follows the incidents, and keeps a notice about each until all receivers know its end.
 
-A ``Notice`` has the stake of an incident: its severity, the shards without writes, and its reported faults. The
+A ``Notice`` has the briefing of an incident: its severity, the shards without writes, and its reported faults. The
 ``Outbox`` of each receiver compares this with what the receiver has confirmed, and makes a message of the difference.
 
 The verdicts about the shards of a failed node arrive over some seconds. A page at the first one would be followed by
@@ -19,13 +19,13 @@ import msgspec
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.incidents.response.faults import Fault
 from vizd.diagnosis.incidents.response.known import MAX_HOLD_MS, Circumstances, Known
+from vizd.diagnosis.notify.briefing import ENDED, level_of
 from vizd.diagnosis.notify.groups import RecipientGroups
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Hold, Message
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.outbox import Outbox
 from vizd.diagnosis.notify.outcome import Attempt
-from vizd.diagnosis.notify.stake import ENDED, level_of
 from vizd.diagnosis.notify.state import Addressee, State, adapt_to_receivers, decode_state
 
 __all__ = ["GIVE_UP_S", "Schedule"]
@@ -222,16 +222,16 @@ class Schedule:
         is_silenced = self._situation.silenced.is_cluster
         new_notice = Notice(incident.id, is_silenced=is_silenced, generation=self._state.generation)
         notice = self._state.notices.setdefault(incident.id, new_notice)
-        stake_before = notice.stake
+        briefing_before = notice.briefing
         notice.update(incident, self.now_s)
         self._versions[incident.id] = incident
         if not incident.open:
             notice.settle_losses(incident, self._log_ms)
-        if notice.stake != stake_before:
+        if notice.briefing != briefing_before:
             self._note_change()
 
     def _merge(self, part_id: str, whole_id: str) -> None:
-        """Let an incident continue as another one. A receiver that knows the stake of both gets no new message."""
+        """Let an incident continue as another one. A receiver that knows the briefing of both gets no new message."""
         notices = self._state.notices
         part = notices.pop(part_id, None)
         if part is None:

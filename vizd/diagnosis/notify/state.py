@@ -10,9 +10,9 @@ from typing import Any, Protocol
 
 import msgspec
 
+from vizd.diagnosis.notify.briefing import ENDED, NOTHING, level_of
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.pace import Pace
-from vizd.diagnosis.notify.stake import ENDED, NOTHING, level_of
 from vizd.diagnosis.notify.state_v1 import OldReceiver, OldState
 from vizd.diagnosis.notify.state_v2 import CountedState, add_faults
 

@@ -11,10 +11,10 @@ from typing import Any, Protocol
 
 import msgspec
 
+from vizd.diagnosis.notify.briefing import CRITICAL, ENDED, Briefing
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.message import News, compose
 from vizd.diagnosis.notify.notice import Knowledge, Notice
-from vizd.diagnosis.notify.stake import CRITICAL, ENDED, Stake
 from vizd.diagnosis.notify.state_v2 import CountedNotice, CountedOutage, add_faults
 
 __all__ = ["OldReceiver", "OldState", "old_alert_key"]
@@ -100,8 +100,8 @@ def _knowledge_of(
     receiver: OldReceiver, old: _OldNotice, counted: CountedNotice, cluster_name: str | None, now_s: float
 ) -> Knowledge:
     level = old.sent[receiver.key]
-    stake = Stake(level, counted.outage.shards)
-    knowledge = Knowledge(confirmed=stake, confirmed_s=now_s, attempted=stake)
+    briefing = Briefing(level, counted.outage.shards)
+    knowledge = Knowledge(confirmed=briefing, confirmed_s=now_s, attempted=briefing)
     if level != ENDED:
         alert = receiver.alert_key_v1(_opening_title(old, level, cluster_name))
         if alert:

@@ -18,8 +18,8 @@ from vizd.diagnosis.incidents.response.faults import (
 )
 from vizd.diagnosis.incidents.response.known import Known
 from vizd.diagnosis.incidents.response.known_outage import KnownOutage
+from vizd.diagnosis.notify.briefing import CRITICAL, NOTHING, Briefing, Report, severity_of
 from vizd.diagnosis.notify.notice import Notice
-from vizd.diagnosis.notify.stake import CRITICAL, NOTHING, Report, Stake, severity_of
 
 __all__ = ["CountedNotice", "CountedOutage", "CountedState", "add_faults"]
 
@@ -29,7 +29,7 @@ _SETBACK = Report(SEVERITY, "converted")
 """Stands for the further deaths, the relapses, and a forecast that has come true."""
 
 
-class _Stake(msgspec.Struct):
+class _Briefing(msgspec.Struct):
     stops: int = 0
     may_have_lost_data: bool = False
     is_forecast: bool = False
@@ -37,8 +37,8 @@ class _Stake(msgspec.Struct):
 
 
 class _Knowledge(msgspec.Struct):
-    confirmed: _Stake = msgspec.field(default_factory=_Stake)
-    attempted: _Stake = msgspec.field(default_factory=_Stake)
+    confirmed: _Briefing = msgspec.field(default_factory=_Briefing)
+    attempted: _Briefing = msgspec.field(default_factory=_Briefing)
     loss_alerts: list[str] = []
 
 
@@ -98,7 +98,7 @@ def add_faults(notice: Notice, old: CountedNotice, stored_s: float) -> None:
     """
     notice.known = _known(notice, old, stored_s)
     notice.shards_now = old.outage.shards
-    present = _Stake(old.outage.stops, old.may_have_lost_data, old.is_forecast, old.deaths)
+    present = _Briefing(old.outage.stops, old.may_have_lost_data, old.is_forecast, old.deaths)
     notice.reports = _reports(present, present)
     for key, knowledge in notice.knowledge.items():
         counted = old.knowledge.get(key, _Knowledge(present, present))
@@ -110,12 +110,12 @@ def add_faults(notice: Notice, old: CountedNotice, stored_s: float) -> None:
             knowledge.losses_by_alert = dict.fromkeys(alerts, frozenset({_LOSS}))
 
 
-def _with_reports(stake: Stake, reports: frozenset[Report]) -> Stake:
-    return stake if stake == NOTHING else msgspec.structs.replace(stake, reports=reports)
+def _with_reports(briefing: Briefing, reports: frozenset[Report]) -> Briefing:
+    return briefing if briefing == NOTHING else msgspec.structs.replace(briefing, reports=reports)
 
 
-def _reports(known: _Stake, present: _Stake) -> frozenset[Report]:
-    """Return the reports that somebody has who knows one stake, while the incident has another."""
+def _reports(known: _Briefing, present: _Briefing) -> frozenset[Report]:
+    """Return the reports that somebody has who knows one briefing, while the incident has another."""
     has_come_true = known.is_forecast and not present.is_forecast
     is_known = {
         _OUTAGE: known.stops >= present.stops > 0,

@@ -13,7 +13,7 @@ import msgspec
 from vizd.diagnosis.findings.finding import SEVERITIES
 from vizd.diagnosis.incidents.response.faults import GROWTH, OUTAGE, Fault
 
-__all__ = ["CRITICAL", "ENDED", "NOTHING", "Report", "Stake", "level_of", "severity_of"]
+__all__ = ["CRITICAL", "ENDED", "NOTHING", "Briefing", "Report", "level_of", "severity_of"]
 
 # A level is a severity as a number that grows with it, from 1 to ``CRITICAL``. The end of an incident follows these.
 CRITICAL = len(SEVERITIES)
@@ -43,7 +43,7 @@ class Report(NamedTuple):
     page: str
 
 
-class Stake(msgspec.Struct, frozen=True):
+class Briefing(msgspec.Struct, frozen=True):
     """What a receiver has to know about an incident, or what it has got.
 
     :ivar level: that of the highest severity so far, or ``ENDED``.
@@ -59,35 +59,35 @@ class Stake(msgspec.Struct, frozen=True):
         """The reports that data may be lost."""
         return frozenset(report for report in self.reports if report.fault.is_loss)
 
-    def faults_beyond(self, known: Stake) -> set[Fault]:
-        """Return the faults that somebody who knows the other stake has yet to learn. A past outage is none."""
+    def faults_beyond(self, known: Briefing) -> set[Fault]:
+        """Return the faults that somebody who knows the other briefing has yet to learn. A past outage is none."""
         faults = {report.fault for report in self.reports - known.reports}
         return faults if self.shards else faults - {OUTAGE, GROWTH}
 
-    def is_beyond(self, known: Stake) -> bool:
-        """Return whether somebody who knows the other stake has missed a page about an incident that is open."""
+    def is_beyond(self, known: Briefing) -> bool:
+        """Return whether somebody who knows the other briefing has missed a page about an incident that is open."""
         return self.level != ENDED and (self.level > known.level or bool(self.faults_beyond(known)))
 
-    def has_outage_beyond(self, known: Stake) -> bool:
-        """Return whether somebody who knows the other stake has missed an outage, also one that is over."""
+    def has_outage_beyond(self, known: Briefing) -> bool:
+        """Return whether somebody who knows the other briefing has missed an outage, also one that is over."""
         return any(report.fault == OUTAGE for report in self.reports - known.reports)
 
-    def has_loss_beyond(self, known: Stake) -> bool:
-        """Return whether somebody who knows the other stake has missed a possible loss of data."""
+    def has_loss_beyond(self, known: Briefing) -> bool:
+        """Return whether somebody who knows the other briefing has missed a possible loss of data."""
         return not self.losses <= known.reports
 
-    def is_better_than(self, known: Stake) -> bool:
+    def is_better_than(self, known: Briefing) -> bool:
         """Return whether fewer shards are affected, an outage has come and gone, or all losses are disproved."""
         return self.shards < known.shards or self.has_outage_beyond(known) or (bool(known.losses) and not self.losses)
 
-    def merged_with(self, other: Stake, shared_shards: int) -> Stake:
-        """Return the stake of two incidents that have become one. Up to ``shared_shards`` are counted by both."""
-        return Stake(
+    def merged_with(self, other: Briefing, shared_shards: int) -> Briefing:
+        """Return the briefing of two incidents that have become one. Up to ``shared_shards`` are counted by both."""
+        return Briefing(
             level=max(self.level, other.level),
             shards=self.shards + other.shards - min(shared_shards, self.shards, other.shards),
             reports=self.reports | other.reports,
         )
 
 
-NOTHING = Stake()
+NOTHING = Briefing()
 """What a receiver knows before its first message."""
