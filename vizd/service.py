@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from vizd.daemon.watch_service import WatchService
     from vizd.diagnosis.notify.heartbeat import Heartbeat
     from vizd.diagnosis.notify.service import Notifier
-    from vizd.diagnosis.notify.stores import Memory
+    from vizd.diagnosis.notify.stores import KeptRecords
 
 __all__ = ["CannotStart", "Vizd", "create_incident_dir"]
 
@@ -118,7 +118,7 @@ class Vizd(MultiService):
         shared: SharedLog | None = None,
         supervisor: SupervisorNotifier | None = None,
         credentials: Credentials | None = None,
-        memory: Memory | None = None,
+        memory: KeptRecords | None = None,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.

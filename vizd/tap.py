@@ -254,7 +254,7 @@ def _create_with_own_log(config: Config, reactor: IDaemonReactor, credentials: C
 
 def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials: Credentials) -> Service:
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
-    from vizd.daemon.notifications import create_memory
+    from vizd.daemon.notifications import create_kept_records
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
     from vizd.eventlog.redis.connection import UnsuitableDatabase
     from vizd.eventlog.redis.connector import Connector
@@ -265,7 +265,7 @@ def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials
     create_incident_dir(config)
     supervisor = SupervisorNotifier(os.environ, reactor)
     # All these daemons share it, so that a new one does not repeat the notifications of the last.
-    memory = create_memory(config, reactor)
+    memory = create_kept_records(config, reactor)
 
     def create_daemon(config: Config, shared: SharedLog) -> Vizd:
         return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)

@@ -19,7 +19,7 @@ from vizd.diagnosis.notify.dispatcher import Clocks
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.page_service import PageService
 from vizd.diagnosis.notify.redis_store import RedisStore
-from vizd.diagnosis.notify.stores import FileStore, Memory, MemoryStore, Store
+from vizd.diagnosis.notify.stores import FileStore, InProcessStore, KeptRecords, Store
 from vizd.eventlog.deliveries import NotifierRecord, Roster
 from vizd.folds import Folds
 from vizd.monitoring.health import DaemonStatus
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from vizd.diagnosis.notify.heartbeat import Heartbeat
     from vizd.diagnosis.notify.service import Notifier
 
-__all__ = ["create_heartbeat", "create_memory", "create_notifier", "create_page_service"]
+__all__ = ["create_heartbeat", "create_kept_records", "create_notifier", "create_page_service"]
 
 _INCIDENTS_KEY = "{norikv-vizd}:notifications"
 _PAGES_KEY = "{norikv-vizd}:pages"
@@ -40,19 +40,19 @@ _FOLD_FAILURE_MS = 60_000
 """After an error in a fold, the heartbeat is withheld for this time. An error that keeps recurring thus stops it."""
 
 
-def create_memory(config: Config, reactor: IThreadedReactor) -> Memory:
+def create_kept_records(config: Config, reactor: IThreadedReactor) -> KeptRecords:
     """Return where a process with a log in Redis records its notifications, apart from Redis.
 
     It sends its own alarms while Redis is down. So only a file can tell the next process that they are open.
     """
     directory = config.default_data_dir
     if directory is None or not config.notify_file:
-        return Memory()
+        return KeptRecords()
     # This does not keep the daemon from starting. The store warns when it can't write.
     with suppress(OSError):
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     # Daemons on one host may be given the same directory, and none may close the alert of another.
-    return Memory(
+    return KeptRecords(
         staleness=FileStore(directory / f"notifications-stale-{config.port}.json", reactor),
         certificates=FileStore(directory / f"notifications-certificate-{config.port}.json", reactor),
     )
@@ -64,7 +64,7 @@ def create_notifier(
     folds: Folds,
     staleness: StalenessMonitor,
     expiries: Callable[[], Sequence[Expiry]],
-    memory: Memory | None,
+    memory: KeptRecords | None,
     offer: Callable[[NotifierRecord], bool],
 ) -> Notifier | None:
     """Return the service that sends messages about incidents; ``None`` if there are no receivers.
@@ -81,9 +81,9 @@ def create_notifier(
     from vizd.diagnosis.notify.receivers_file import join_receivers
     from vizd.diagnosis.notify.service import Notifier
 
-    memory = memory or Memory()
+    memory = memory or KeptRecords()
     # What has been sent is remembered where the log is. The problems of one daemon are never shared.
-    store: Store = MemoryStore()
+    store: Store = InProcessStore()
     stale_store = memory.staleness
     certificate_store = memory.certificates
     if context.shared is not None:
@@ -111,12 +111,12 @@ def create_notifier(
 
 
 def create_page_service(
-    context: Context, log_epoch: bytes, folds: Folds, staleness: StalenessMonitor, memory: Memory | None
+    context: Context, log_epoch: bytes, folds: Folds, staleness: StalenessMonitor, memory: KeptRecords | None
 ) -> PageService:
     """Return the service that keeps the pages for Prometheus. The arguments are those of ``create_notifier``."""
     config = context.config
-    memory = memory or Memory()
-    store: Store = MemoryStore()
+    memory = memory or KeptRecords()
+    store: Store = InProcessStore()
     if context.shared is not None:
         store = RedisStore(context.shared.log.command_connection, _PAGES_KEY, memory.origin, memory.pages)
     elif config.data_dir is not None:

@@ -17,7 +17,7 @@ from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
 from vizd.diagnosis.notify.inputs import Settings, Situation
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.service import Notifier
-from vizd.diagnosis.notify.stores import MemoryStore
+from vizd.diagnosis.notify.stores import InProcessStore
 
 
 class FileTests(SynchronousTestCase):
@@ -36,10 +36,10 @@ class FileTests(SynchronousTestCase):
             lambda: self.file.receivers,
             self.cluster.folds,
             staleness=lambda: None,
-            store=MemoryStore(),
-            stale_store=MemoryStore(),
+            store=InProcessStore(),
+            stale_store=InProcessStore(),
             expiries=lambda: [expiry_in(days=self.days_left)],
-            certificate_store=MemoryStore(),
+            certificate_store=InProcessStore(),
             offer=lambda _: True,
             reactor=self.clock,
             monotonic=self.clock.seconds,
@@ -132,7 +132,7 @@ def refuse(*_: object) -> None:
     raise PermissionError(13, "Permission denied")
 
 
-class SharedStore(MemoryStore):
+class SharedStore(InProcessStore):
     """Counts how often its lease is offered to another daemon."""
 
     is_shared = True

@@ -16,10 +16,10 @@ from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.receivers_file import read_receivers
 from vizd.diagnosis.notify.schedule import GIVE_UP_S, Schedule
 from vizd.diagnosis.notify.service import Notifier
-from vizd.diagnosis.notify.stores import MemoryStore
+from vizd.diagnosis.notify.stores import InProcessStore
 
 
-class SharedStore(MemoryStore):
+class SharedStore(InProcessStore):
     """Counts how often its lease is offered to another daemon."""
 
     is_shared = True
@@ -46,9 +46,9 @@ class MailTests(SynchronousTestCase):
             self.cluster.folds,
             staleness=lambda: None,
             store=self.store,
-            stale_store=MemoryStore(),
+            stale_store=InProcessStore(),
             expiries=list,
-            certificate_store=MemoryStore(),
+            certificate_store=InProcessStore(),
             offer=lambda _: True,
             reactor=self.clock,
             monotonic=self.clock.seconds,

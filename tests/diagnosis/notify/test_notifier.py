@@ -15,19 +15,19 @@ from vizd.diagnosis.notify.receivers import Receiver
 from vizd.diagnosis.notify.receivers_file import read_receivers
 from vizd.diagnosis.notify.schedule import GIVE_UP_S
 from vizd.diagnosis.notify.service import Notifier
-from vizd.diagnosis.notify.stores import FileStore, MemoryStore, Sender, Store, StoreUnavailable
+from vizd.diagnosis.notify.stores import FileStore, InProcessStore, Sender, Store, StoreUnavailable
 from vizd.eventlog.marks import SilenceRequest
 from vizd.staleness import Staleness
 
 
-class Unreachable(MemoryStore):
+class Unreachable(InProcessStore):
     """A Redis that is away."""
 
     async def acquire(self, *, is_failing: bool) -> Sender:
         raise StoreUnavailable("no connection")
 
 
-class Faulty(MemoryStore):
+class Faulty(InProcessStore):
     """A store with an error that nobody expects."""
 
     is_faulty = True
@@ -53,7 +53,7 @@ class FaultyReceiver(Receiver):
         return super().attempt(message)
 
 
-class HeldByFailingDaemon(MemoryStore):
+class HeldByFailingDaemon(InProcessStore):
     async def acquire(self, *, is_failing: bool) -> Sender:
         return Sender(term=None, is_failing=True)
 
@@ -68,9 +68,9 @@ class NotifierTests(SynchronousTestCase):
         self.clock = ThreadsClock()
         self.cluster = ScriptedCluster()
         self.stale_since_s: float | None = None
-        self.stale_store = MemoryStore()
+        self.stale_store = InProcessStore()
         self.is_staleness_faulty = False
-        self.certificate_store = MemoryStore()
+        self.certificate_store = InProcessStore()
         self.days_left = 15
 
     def staleness(self) -> Staleness | None:
@@ -87,7 +87,7 @@ class NotifierTests(SynchronousTestCase):
             lambda: self.receivers,
             self.cluster.folds,
             staleness=self.staleness,
-            store=store or MemoryStore(),
+            store=store or InProcessStore(),
             stale_store=self.stale_store,
             expiries=lambda: [expiry_in(days=self.days_left)],
             certificate_store=self.certificate_store,
@@ -125,7 +125,7 @@ class NotifierTests(SynchronousTestCase):
         return kinds
 
     def test_a_death_in_a_new_log_pages_although_its_id_has_ended_in_the_earlier_one(self) -> None:
-        store = MemoryStore()
+        store = InProcessStore()
         ids = []
         for _ in range(2):
             self.cluster = ScriptedCluster()

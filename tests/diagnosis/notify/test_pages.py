@@ -13,7 +13,7 @@ from vizd.diagnosis.notify.page_service import PageService
 from vizd.diagnosis.notify.pages import LEFT_OPEN_MS, MAX_PAGES, MIN_LIFE_MS, Page, Pages
 from vizd.diagnosis.notify.receivers_file import read_receivers
 from vizd.diagnosis.notify.service import Notifier
-from vizd.diagnosis.notify.stores import MemoryStore
+from vizd.diagnosis.notify.stores import InProcessStore
 from vizd.eventlog.marks import SilenceRequest
 from vizd.monitoring.page_metrics import page_metrics
 
@@ -30,7 +30,7 @@ class PageServiceTests(SynchronousTestCase):
         self.clock = ThreadsClock()
         self.clocks = Clocks(self.clock, self.clock.seconds, lambda: START_MS + round(self.clock.seconds() * 1_000))
         self.cluster = ScriptedCluster(names={1: "db-1", 2: "db-2", 3: "db-3"})
-        self.store = MemoryStore()
+        self.store = InProcessStore()
         self.service = self.start()
 
     def start(self) -> PageService:
@@ -75,7 +75,7 @@ class PageServiceTests(SynchronousTestCase):
         path = Path(self.mktemp())
         path.write_text(webhook.url)
         receivers = read_receivers(path)
-        stores = {name: MemoryStore() for name in ("store", "stale_store", "certificate_store")}
+        stores = {name: InProcessStore() for name in ("store", "stale_store", "certificate_store")}
         notifier = Notifier(
             Settings(), lambda: receivers, self.cluster.folds,
             staleness=lambda: None, expiries=list, offer=lambda _: True, **stores, **self.clocks._asdict(),

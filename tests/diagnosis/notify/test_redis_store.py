@@ -2,7 +2,7 @@
 
 from tests.support.eventlog.redis import Logs, reactor
 from vizd.diagnosis.notify.redis_store import RedisStore
-from vizd.diagnosis.notify.stores import Copy, StoreUnavailable
+from vizd.diagnosis.notify.stores import LastRedisState, StoreUnavailable
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.url import parse_address
 
@@ -15,7 +15,9 @@ class RedisStoreTests(Logs):
     async def setUp(self) -> None:
         self.server = self.redis()
         await self.connect()
-        self.first, self.second = (RedisStore(lambda: self.connection, KEY, name, Copy()) for name in ("a", "b"))
+        self.first, self.second = (
+            RedisStore(lambda: self.connection, KEY, name, LastRedisState()) for name in ("a", "b")
+        )
         await self.take_over(self.first)
         await self.first.save(b"at the snapshot")
         self.server.ask("SAVE")

@@ -15,7 +15,7 @@ from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.outcome import Attempt
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
-from vizd.diagnosis.notify.stores import MemoryStore
+from vizd.diagnosis.notify.stores import InProcessStore
 from vizd.eventlog.deliveries import NotifierRecord
 
 
@@ -49,7 +49,7 @@ class PagedCluster(ServedCluster):
         self.arrived: list[tuple[Named, Message]] = []
         self._records: list[NotifierRecord] = []
         self._clock = Clock()
-        self._store = MemoryStore()
+        self._store = InProcessStore()
         self._notify_settings = settings or Settings()
         self._start_dispatcher()
         self.run(5)

@@ -23,7 +23,7 @@ from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.service import TICK_S
 from vizd.diagnosis.notify.sources import LogSource
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
-from vizd.diagnosis.notify.stores import MemoryStore
+from vizd.diagnosis.notify.stores import InProcessStore
 from vizd.eventlog.deliveries import NotifierRecord
 from vizd.events.catalogue import EventClass
 from vizd.sim.model.encoded import EncodedEvent, decode_event
@@ -58,7 +58,7 @@ class Player(Simulation):
         self._outcome = Outcome()
         self._receivers = [*receivers, *map(UNRELIABLE.get, story.failing_receivers)]
         self._transport = Receivers(self._outcome, lambda: self._now_s, story.failing_receivers)
-        self._store = MemoryStore()
+        self._store = InProcessStore()
         self._dispatcher = self._new_dispatcher()
         self._is_running = True
         self._keyframe: Keyframe | None = None

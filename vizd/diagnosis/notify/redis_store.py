@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Protocol
 
-from vizd.diagnosis.notify.stores import Copy, Sender, Store, StoreUnavailable
+from vizd.diagnosis.notify.stores import LastRedisState, Sender, Store, StoreUnavailable
 
 __all__ = ["LEASE_MS", "RedisStore"]
 
@@ -82,7 +82,7 @@ class RedisStore(Store):
 
     is_shared = True
 
-    def __init__(self, connection: Callable[[], _Connection], key: str, origin: str, copy: Copy) -> None:
+    def __init__(self, connection: Callable[[], _Connection], key: str, origin: str, copy: LastRedisState) -> None:
         """
         :param connection: returns the connection of the log, and raises an error while there is none.
         :param key: that of the hash.

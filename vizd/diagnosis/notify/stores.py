@@ -20,7 +20,7 @@ from vizd.util.reactor_interfaces import IThreadedReactor
 from vizd.util.set_aside import set_aside
 from vizd.util.thread import NoThread, in_thread
 
-__all__ = ["Copy", "FileStore", "Memory", "MemoryStore", "Sender", "Store", "StoreUnavailable"]
+__all__ = ["FileStore", "InProcessStore", "KeptRecords", "LastRedisState", "Sender", "Store", "StoreUnavailable"]
 
 _log = logging.getLogger("vizd.notify")
 
@@ -73,7 +73,7 @@ class Store(ABC):
         """Let another daemon send at once. If none does, the next ``acquire`` continues the same term."""
 
 
-class MemoryStore(Store):
+class InProcessStore(Store):
     """A store that lasts as long as the process."""
 
     def __init__(self) -> None:
@@ -87,7 +87,7 @@ class MemoryStore(Store):
 
 
 @dataclass(slots=True)
-class Copy:
+class LastRedisState:
     """The newest state of a record in Redis that this process has read or written.
 
     :ivar revision: a later state has a higher one.
@@ -98,7 +98,7 @@ class Copy:
 
 
 @dataclass(frozen=True, slots=True)
-class Memory:
+class KeptRecords:
     """What a process keeps when its daemon is replaced because Redis has lost the log, or its newest part.
 
     :ivar origin: identifies this process as the holder of the lease, so that its next daemon keeps the lease.
@@ -109,10 +109,10 @@ class Memory:
     """
 
     origin: str = field(default_factory=lambda: secrets.token_hex(8))
-    incidents: Copy = field(default_factory=Copy)
-    staleness: Store = field(default_factory=MemoryStore)
-    certificates: Store = field(default_factory=MemoryStore)
-    pages: Copy = field(default_factory=Copy)
+    incidents: LastRedisState = field(default_factory=LastRedisState)
+    staleness: Store = field(default_factory=InProcessStore)
+    certificates: Store = field(default_factory=InProcessStore)
+    pages: LastRedisState = field(default_factory=LastRedisState)
 
 
 class FileStore(Store):
