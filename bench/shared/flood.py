@@ -16,7 +16,7 @@ from bench.harness.daemon import cpu_s
 from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from tests.support.processes.redis_server import RedisServer
 from vizd.eventlog.redis.entry import pack_draft
-from vizd.eventlog.redis.reader import FIRST_ID, PAGE_ENTRIES
+from vizd.eventlog.redis.reader import EXCERPT_ENTRIES, FIRST_ID
 from vizd.eventlog.redis.scripts import APPEND, CLAIM, LOG, OPEN, STREAM, daemon_key
 from vizd.eventlog.redis.scripts import NODES as OWNERS
 from vizd.eventlog.window import WindowDraft
@@ -99,17 +99,17 @@ def flood(server: RedisServer, events: int, windows: int) -> None:
     appends, appending = _rate(
         server, [says(daemon) for daemon in range(DAEMONS)], b"*2\r\n$2\r\nok\r\n$13\r\n0000000000000\r\n"
     )
-    read = _command("XREAD", "COUNT", PAGE_ENTRIES, "STREAMS", STREAM, FIRST_ID)
+    read = _command("XREAD", "COUNT", EXCERPT_ENTRIES, "STREAMS", STREAM, FIRST_ID)
     with socket.create_connection(("127.0.0.1", server.port)) as peer:
         peer.sendall(read)
         page = b""
-        while page.count(b"\r\nw\r\n") < PAGE_ENTRIES or not page.endswith(b"\r\n"):
+        while page.count(b"\r\nw\r\n") < EXCERPT_ENTRIES or not page.endswith(b"\r\n"):
             page += peer.recv(1 << 20)
     reads, reading = _rate(server, [[read] * (windows // 4)] * DAEMONS, page)
     count = sum(count for count, _ in made) / len(made)
     print(
         f"{count:>15,.0f}{appends:>12,.0f}{appends * count:>12,.0f}{appending:>8.0%}"
-        f"{reads * PAGE_ENTRIES:>16,.0f}{reading:>8.0%}{_full_with(appends, reads * PAGE_ENTRIES):>19,.0f}",
+        f"{reads * EXCERPT_ENTRIES:>16,.0f}{reading:>8.0%}{_full_with(appends, reads * EXCERPT_ENTRIES):>19,.0f}",
         flush=True,
     )
 

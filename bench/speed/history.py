@@ -14,7 +14,7 @@ from vizd.eventlog.zstd import decompress
 from vizd.events.catalogue import TYPES
 from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
-from vizd.stream.history import PAGE_LIMITS
+from vizd.stream.history import EXCERPT_LIMITS
 from vizd.web.history_formats import select_format
 
 __all__ = ["Reading", "read_times", "rows"]
@@ -96,7 +96,7 @@ def _read(log: MemoryLog, by: Filter, reading: Reading) -> tuple[float, int]:
         form = select_format([])
         while position.seq < log.tail.seq:
             page_s = time.perf_counter()
-            page = await log.read_page(position, log.tail, by.may_match, PAGE_LIMITS)
+            page = await log.read_excerpt(position, log.tail, by.may_match, EXCERPT_LIMITS)
             parts = [part for window in page.windows if (part := select_events(window, by))]
             b"".join([piece for part in parts for piece in form.format_batch(part)])
             events += sum(part.events for part in parts)

@@ -13,11 +13,11 @@ from tests.support.eventlog.state_machine import LogMachine, now
 from tests.support.search import examples
 from vizd.eventlog import base_log
 from vizd.eventlog.block import PackedEvents, UnpackedEvents
+from vizd.eventlog.excerpts import SealedWindow
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.pages import SealedWindow
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import START, PageLimits, Window
+from vizd.eventlog.window import START, ExcerptLimits, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
 
@@ -147,9 +147,9 @@ class MemoryLogTests(TestCase):
             log.append(numbered_draft(number))
         raft = 1 << KINDS[RAFT].type.index
         unpacked = self.record_unpacking()
-        limits = PageLimits(windows=60, scanned=100_000, memory_bytes=1 << 30)
-        page = now(log.read_page(START, log.head, lambda contents: bool(contents.types & raft), limits))
-        elections = [window for window in page.windows if any(facet.kind is KINDS[RAFT] for facet in window.facets)]
+        limits = ExcerptLimits(windows=60, scanned=100_000, memory_bytes=1 << 30)
+        excerpt = now(log.read_excerpt(START, log.head, lambda contents: bool(contents.types & raft), limits))
+        elections = [window for window in excerpt.windows if any(facet.kind is KINDS[RAFT] for facet in window.facets)]
         self.assertEqual([window.seq for window in elections], [4, 14, 24, 34, 44, 54])
         self.assertTrue(unpacked)
         self.assertTrue(all(sum(packed.counts) <= 2 for packed in unpacked))
@@ -178,10 +178,10 @@ class KindFilter(dict[Facet, bool]):
 
 
 def windows_of(log: MemoryLog) -> list[Window]:
-    """Return all windows of a log whose sealed ones fit into one page."""
-    page = now(log.read_page(log.oldest, log.tail, lambda _: True))
-    windows = list(page.windows)
-    position = page.position
+    """Return all windows of a log whose sealed ones fit into one excerpt."""
+    excerpt = now(log.read_excerpt(log.oldest, log.tail, lambda _: True))
+    windows = list(excerpt.windows)
+    position = excerpt.position
     while (window := log.window_after(position)) is not None:
         windows.append(window)
         position = window.position

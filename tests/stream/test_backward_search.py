@@ -117,15 +117,15 @@ class Paging:
 
         gaps = []
         while True:
-            page = await self.get(log, **request, last=last)
+            excerpt = await self.get(log, **request, last=last)
             right = take_newest(unread, last)
-            self.assertEqual(batches_of(page), right, (request, last))
-            self.assertEqual(page["next_to"], right[0][0] if unread else None, (request, last))
-            self.assertEqual(page["log_from_ms"], log.oldest_start_ms)
-            gaps[:0] = page["gaps"]
-            if page["next_to"] is None:
+            self.assertEqual(batches_of(excerpt), right, (request, last))
+            self.assertEqual(excerpt["next_to"], right[0][0] if unread else None, (request, last))
+            self.assertEqual(excerpt["log_from_ms"], log.oldest_start_ms)
+            gaps[:0] = excerpt["gaps"]
+            if excerpt["next_to"] is None:
                 break
-            request["to"] = page["next_to"]
+            request["to"] = excerpt["next_to"]
         self.assertEqual(gaps, forwards["gaps"], (request, last))
 
     async def gap_reasons(self, log: ILog) -> list[str]:

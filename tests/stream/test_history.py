@@ -54,11 +54,13 @@ class Reading:
         return None if frame is None else self._loads(frame.payload)
 
     async def feed(self) -> bool:
-        """Read one page, if the history needs one; return whether it did."""
+        """Read one excerpt, if the history needs one; return whether it did."""
         wanted = self.history.next_request()
         if wanted is None:
             return False
-        self.history.add_page(await self.log.read_page(wanted.position, wanted.stop, wanted.wanted, wanted.limits))
+        self.history.add_excerpt(
+            await self.log.read_excerpt(wanted.position, wanted.stop, wanted.wanted, wanted.limits)
+        )
         return True
 
     async def rest(self) -> list[dict[str, Any]]:
@@ -139,7 +141,7 @@ class HistoryTests(TestCase):
         log = filled()
         self.assertEqual(await Reading(log, encoder=MESSAGEPACK).rest(), await Reading(log).rest())
 
-    async def test_many_pages_are_one_history(self) -> None:
+    async def test_many_excerpts_are_one_history(self) -> None:
         log = filled(2_000)
         said = await Reading(log).rest()
         self.assertEqual(len(said), 1_334 + 1)
@@ -158,7 +160,7 @@ class HistoryTests(TestCase):
         at = said.index(gap)
         self.assertEqual(set(gap), {"type", "from_ms", "to_ms", "windows", "events", "reason", "history"})
         self.assertEqual((gap["reason"], gap["history"], gap["to_ms"]), ("trimmed", True, oldest_ms))
-        # The page that was read before has 150 windows, 100 of them with events.
+        # The excerpt that was read before has 150 windows, 100 of them with events.
         last_seq = (gap["from_ms"] - 1_000) // 100
         self.assertEqual(gap["windows"], oldest - 1 - last_seq)
         missed = range(last_seq, oldest - 1)
@@ -222,12 +224,12 @@ class HistoryTests(TestCase):
             (reading.say(), reading.history.next_request(), reading.history.due_in_ms(reading.now_ms)), (None,) * 3
         )
 
-    async def test_a_page_that_comes_after_the_end_is_ignored(self) -> None:
+    async def test_an_excerpt_that_comes_after_the_end_is_ignored(self) -> None:
         log = filled()
         reading = Reading(log)
         wanted = reading.history.next_request()
         reading.history.end(cancelled=True)
-        reading.history.add_page(await log.read_page(wanted.position, wanted.stop, wanted.wanted, wanted.limits))
+        reading.history.add_excerpt(await log.read_excerpt(wanted.position, wanted.stop, wanted.wanted, wanted.limits))
         self.assertEqual((reading.say(), reading.history.due_in_ms(reading.now_ms)), (None, None))
 
 

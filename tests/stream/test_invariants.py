@@ -22,18 +22,18 @@ from tests.support.stream.conversation import Conversation
 from tests.support.stream.reference_filter import passes
 from vizd.eventlog.base_log import PAUSE_MS
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import PageLimits, Position, WindowDraft
+from vizd.eventlog.window import ExcerptLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
-from vizd.stream import head_reader, page_reader, pending_state, snapshot, state_scan
+from vizd.stream import excerpt_reader, head_reader, pending_state, snapshot, state_scan
 from vizd.stream import history as history_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.history import PageRequest
+from vizd.stream.history import ExcerptRequest
 from vizd.stream.position import parse_position, position_to_text
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
 
 MERGED_EVENTS = 5
-PAGE_WINDOWS = 4
+EXCERPT_WINDOWS = 4
 """The limits of a message at the head and behind it, so small that both are reached."""
 NEAR_WINDOWS = 2
 MAX_HELD_UP_MS = 100
@@ -137,7 +137,7 @@ class AnyClient(RuleBasedStateMachine):
             self.expect_state(self.cursor, asked=True)
 
     def expect_postponed_state(self) -> None:
-        """Expect a postponed state as of the head or, further behind, as of the end of the next page."""
+        """Expect a postponed state as of the head or, further behind, as of the end of the next excerpt."""
         is_near = self.cursor >= max(self.log.tail.seq, len(self.windows) - NEAR_WINDOWS)
         if self.interval_ms and self.cursor >= self.log.tail.seq:
             behind_ms = self.head_ms - (self.windows[self.cursor - 1].end_ms if self.cursor else 0)
@@ -572,7 +572,7 @@ class AnyClient(RuleBasedStateMachine):
                     self.batch_interval = interval if right == len(self.windows) else None
                 assert message == self.batch(found) | {"position": text}
                 events_before_the_last = sum(len(events) for _, events in found[:-1])
-                assert events_before_the_last < MERGED_EVENTS or len(found) <= PAGE_WINDOWS
+                assert events_before_the_last < MERGED_EVENTS or len(found) <= EXCERPT_WINDOWS
         self.note_lag()
 
     def batch(self, parts: list[tuple[Any, list[Any]]]) -> dict[str, Any]:
@@ -639,24 +639,24 @@ class AnyClient(RuleBasedStateMachine):
         self.feed()
 
     def feed(self) -> bool:
-        """Read one page. One of a history may begin with a gap."""
+        """Read one excerpt. One of a history may begin with a gap."""
         left = self.cursor
         wanted = self.client.wants()
         if wanted is None:
             return False
-        if not isinstance(wanted, PageRequest):
+        if not isinstance(wanted, ExcerptRequest):
             self.feed_state(wanted)
             return True
-        page = self.client.read(wanted)
-        if page.gap and self.past and wanted.limits is history_module.PAGE_LIMITS:
-            gone = range(wanted.position.seq + 1, wanted.position.seq + (page.gap.windows or 0) + 1)
+        excerpt = self.client.read(wanted)
+        if excerpt.gap and self.past and wanted.limits is history_module.EXCERPT_LIMITS:
+            gone = range(wanted.position.seq + 1, wanted.position.seq + (excerpt.gap.windows or 0) + 1)
             self.past.gone |= set(gone)
             said = self.gap(gone[0] - 1, gone[-1], "trimmed") | {"history": True}
             del said["position"]
             if gone[-1] == wanted.stop.seq and self.log.oldest.seq > wanted.stop.seq:
                 said["to_ms"] = wanted.stop.end_ms
             self.past_gaps.append(said)
-        self.client.session.complete_request(wanted, page)
+        self.client.session.complete_request(wanted, excerpt)
         self.check_silence(left)
         return True
 
@@ -687,8 +687,8 @@ class RandomClientTests(SynchronousTestCase):
         self.patch(snapshot, "BATCH_EVENTS", BATCH_EVENTS)
         self.patch(state_scan, "ENTRIES_PER_STEP", 4)
         self.patch(head_reader, "MAX_EVENTS", MERGED_EVENTS)
-        self.patch(page_reader, "CATCH_UP_WINDOWS", PAGE_WINDOWS)
+        self.patch(excerpt_reader, "CATCH_UP_WINDOWS", EXCERPT_WINDOWS)
         self.patch(head_reader, "NEAR_WINDOWS", NEAR_WINDOWS)
         self.patch(pending_state, "MAX_STATE_DELAY_MS", MAX_HELD_UP_MS)
-        self.patch(history_module, "PAGE_LIMITS", PageLimits(windows=PAGE_WINDOWS, scanned=9))
+        self.patch(history_module, "EXCERPT_LIMITS", ExcerptLimits(windows=EXCERPT_WINDOWS, scanned=9))
         run_state_machine_as_test(AnyClient, settings=examples(37, steps=40))

@@ -10,7 +10,7 @@ from tests.support.stream.conversation import Conversation, append, numbers
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import Position
-from vizd.stream import page_reader
+from vizd.stream import excerpt_reader
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import parse_position, position_to_text
@@ -228,7 +228,7 @@ class ResumeTests(SynchronousTestCase):
             self.assertEqual(again.session.stats_fields()["gaps"], {"restart": 1})
 
     def test_its_lag_may_exceed_the_maximum_until_it_has_reached_the_head(self) -> None:
-        self.patch(page_reader, "CATCH_UP_WINDOWS", 10)
+        self.patch(excerpt_reader, "CATCH_UP_WINDOWS", 10)
         self.fill(1, 300)
         again = Conversation(self.log, position=self.position, max_lag_ms=100)
         heard = []
@@ -242,7 +242,7 @@ class ResumeTests(SynchronousTestCase):
         self.assertEqual([each["reason"] for each in gaps(again.hear_all())], ["slow"])
 
     def test_it_continues_at_the_head_if_its_lag_grows_while_it_catches_up(self) -> None:
-        self.patch(page_reader, "CATCH_UP_WINDOWS", 10)
+        self.patch(excerpt_reader, "CATCH_UP_WINDOWS", 10)
         self.fill(1, 100)
         again = Conversation(self.log, position=self.position, max_lag_ms=2_000)
         heard: list[Any] = []
@@ -255,18 +255,20 @@ class ResumeTests(SynchronousTestCase):
         self.assertEqual(gap["reason"], "slow")
         self.assertEqual(numbers(again.hear_all()), list(range(self.log.head.seq - 20, self.log.head.seq)))
 
-    def test_a_new_filter_applies_from_the_next_page_on(self) -> None:
-        self.patch(page_reader, "CATCH_UP_WINDOWS", 10)
+    def test_a_new_filter_applies_from_the_next_excerpt_on(self) -> None:
+        self.patch(excerpt_reader, "CATCH_UP_WINDOWS", 10)
         for number in range(1, 101):
             append(self.log, number, node=1 + number % 2)
         again = Conversation(self.log, position=self.position)
         self.assertIsNone(again.hear())
         again.feed()
         again.tell(type="filter", nodes=[2])
-        self.assertEqual(numbers(again.hear_all()), list(range(1, 101, 2)), "the page with the old filter is dropped")
+        self.assertEqual(
+            numbers(again.hear_all()), list(range(1, 101, 2)), "the excerpt with the old filter is dropped"
+        )
 
     def test_windows_that_are_trimmed_while_it_catches_up_are_a_gap(self) -> None:
-        self.patch(page_reader, "CATCH_UP_WINDOWS", 10)
+        self.patch(excerpt_reader, "CATCH_UP_WINDOWS", 10)
         self.fill(1, 100)
         again = Conversation(self.log, position=self.position, max_lag_ms=0)
         again.feed()

@@ -6,8 +6,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.eventlog.small_blocks import seal_early
 from tests.support.events.decoded import memory_log
 from tests.support.stream.conversation import Conversation, append, numbers
-from vizd.eventlog.window import PageLimits
-from vizd.stream import history, page_reader
+from vizd.eventlog.window import ExcerptLimits
+from vizd.stream import excerpt_reader, history
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 
@@ -155,8 +155,8 @@ class HistoryMessageTests(SynchronousTestCase):
 
     def test_a_history_and_a_live_stream_that_catches_up_are_read_alternately(self) -> None:
         seal_early(self.patch)
-        self.patch(page_reader, "CATCH_UP_WINDOWS", 5)
-        self.patch(history, "PAGE_LIMITS", PageLimits(windows=5))
+        self.patch(excerpt_reader, "CATCH_UP_WINDOWS", 5)
+        self.patch(history, "EXCERPT_LIMITS", ExcerptLimits(windows=5))
         log = memory_log()
         position = Conversation(log).connected["position"]
         for number in range(60):

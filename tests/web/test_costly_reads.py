@@ -103,7 +103,7 @@ class EndpointTests(SynchronousTestCase):
         self.assertEqual({browser.heard().status for browser in browsers.values()}, {200})
 
     def test_an_endpoint_that_is_not_costly_does_not_read_the_log(self) -> None:
-        self.patch(self.cluster.log, "read_page", None)
+        self.patch(self.cluster.log, "read_excerpt", None)
         for endpoint in ABOUT_THE_LOG:
             if not endpoint.is_costly:
                 browser = self.ask(self.past_target(endpoint))

@@ -10,9 +10,9 @@ from functools import partial
 
 from vizd.daemon.file_content import FileContent, Steps
 from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.excerpts import SealedWindow, UnpackedCache
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.keyframe import Keyframe
-from vizd.eventlog.pages import SealedWindow, UnpackedCache
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.folds import Folds
 from vizd.incident_file.blocks import WindowAt

@@ -15,11 +15,11 @@ from operator import attrgetter
 from typing import Literal
 
 from vizd.eventlog.block import BlockHeader
+from vizd.eventlog.excerpts import SCANNED_PER_BLOCK
 from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.keyframe import BEGINNING, Keyframe
-from vizd.eventlog.pages import SCANNED_PER_BLOCK
 from vizd.eventlog.segment import Segment, SegmentBoundaries
-from vizd.eventlog.window import START, Gap, PageLimits, Position, Window, WindowContents, WindowDraft
+from vizd.eventlog.window import START, ExcerptLimits, Gap, Position, Window, WindowContents, WindowDraft
 
 __all__ = ["BaseLog", "Retention", "TrimReason"]
 
@@ -51,8 +51,8 @@ MIN_SEGMENTS = 32
 """A segment is full at 1/MIN_SEGMENTS of the limit in bytes, so that a small log is trimmed in small steps."""
 PAUSE_MS = 5_000
 """A running daemon appends a window each second. If two windows end this far apart, it was paused or suspended."""
-MAX_SKIPPED_BLOCKS = PageLimits().scanned // SCANNED_PER_BLOCK
-"""Blocks that ``stretch_before`` checks in one call: as many as a page does."""
+MAX_SKIPPED_BLOCKS = ExcerptLimits().scanned // SCANNED_PER_BLOCK
+"""Blocks that ``stretch_before`` checks in one call: as many as an excerpt does."""
 
 TrimReason = Literal["age", "size"]
 
@@ -482,7 +482,7 @@ class BaseLog:
         before = start
         for header in reversed(headers):
             before = max(header.before, start, key=_seq_of)
-            # A block that needs a conversion is left to ``read_page``, which converts only one at a time.
+            # A block that needs a conversion is left to ``read_excerpt``, which converts only one at a time.
             if header.needs_conversion or wanted(header.everything):
                 return before, min(header.after, position, key=_seq_of)
             if before is start:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from zope.interface import Attribute, Interface, implementer
 
 from vizd.eventlog.keyframe import Keyframe
-from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
+from vizd.eventlog.window import Excerpt, ExcerptLimits, Position, Window, WindowContents, WindowDraft
 
 __all__ = ["EPOCH_BYTES", "NEVER_STALLING", "ILog", "IStalling", "Stall", "Trimmed", "UnusableDirectory", "as_stalling"]
 
@@ -32,9 +32,9 @@ class ILog(Interface):
     """An append-only log of windows.
 
     The newest windows are in memory, and ``window_after`` returns them without waiting. Older windows are read in
-    pages:
+    excerpts:
 
-        oldest ──── read_page ────▶ tail ──── window_after ────▶ head
+        oldest ──── read_excerpt ────▶ tail ──── window_after ────▶ head
     """
 
     epoch: bytes = Attribute(
@@ -118,18 +118,18 @@ class ILog(Interface):
         """Return the two ends of a few windows before ``position``, for a reader that goes backwards to ``start``.
 
         The reader wants nothing between these windows and ``position``. If it wants nothing in as many blocks as
-        a page may check, both ends are the position before those blocks.
+        an excerpt may check, both ends are the position before those blocks.
         """
 
-    async def read_page(
-        position: Position, stop: Position, wanted: Callable[[WindowContents], bool], limits: PageLimits = ...
-    ) -> Page:
-        """Return a page of the windows between ``position`` and ``stop`` for which ``wanted`` is true.
+    async def read_excerpt(
+        position: Position, stop: Position, wanted: Callable[[WindowContents], bool], limits: ExcerptLimits = ...
+    ) -> Excerpt:
+        """Return an excerpt of the windows between ``position`` and ``stop`` for which ``wanted`` is true.
 
         ``wanted`` may also be called with the contents of several windows together, to skip all of them. A window in
-        the page may lack events that the reader does not want.
+        the excerpt may lack events that the reader does not want.
 
-        If the windows after ``position`` are trimmed or damaged, the page starts with a gap for them.
+        If the windows after ``position`` are trimmed or damaged, the excerpt starts with a gap for them.
         """
 
 

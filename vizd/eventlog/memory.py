@@ -13,11 +13,11 @@ from zope.interface import implementer
 
 from vizd.eventlog.base_log import BaseLog
 from vizd.eventlog.block import Block, BlockHeader
+from vizd.eventlog.excerpts import ExcerptBuilder, UnpackedCache
 from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
 from vizd.eventlog.keyframe import Keyframe
-from vizd.eventlog.pages import PageBuilder, UnpackedCache
 from vizd.eventlog.segment import SegmentBoundaries
-from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
+from vizd.eventlog.window import Excerpt, ExcerptLimits, Position, Window, WindowContents, WindowDraft
 
 __all__ = ["MemoryLog"]
 
@@ -95,29 +95,29 @@ class MemoryLog(BaseLog):
             return self._first_keyframe(position)
         return newest
 
-    async def read_page(
+    async def read_excerpt(
         self,
         position: Position,
         stop: Position,
         wanted: Callable[[WindowContents], bool],
-        limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
-    ) -> Page:
+        limits: ExcerptLimits = ExcerptLimits(),  # noqa: B008 -- frozen
+    ) -> Excerpt:
         gap, position = self._skip_trimmed(position, stop)
-        page = PageBuilder(position, min(stop.seq, self.head.seq), wanted, limits)
-        self._read_blocks(page)
-        page.add_plain_windows(self._plain, self.tail)
-        return Page(gap, page.windows, page.position)
+        excerpt = ExcerptBuilder(position, min(stop.seq, self.head.seq), wanted, limits)
+        self._read_blocks(excerpt)
+        excerpt.add_plain_windows(self._plain, self.tail)
+        return Excerpt(gap, excerpt.windows, excerpt.position)
 
-    def _read_blocks(self, page: PageBuilder) -> None:
-        """Add sealed windows to ``page``, until it is complete or has reached the tail."""
-        index = self._block_index(page.position.seq + 1)
-        while page.has_more and page.position.seq < self.tail.seq:
+    def _read_blocks(self, excerpt: ExcerptBuilder) -> None:
+        """Add sealed windows to ``excerpt``, until it is complete or has reached the tail."""
+        index = self._block_index(excerpt.position.seq + 1)
+        while excerpt.has_more and excerpt.position.seq < self.tail.seq:
             header = self._headers[index]
             index += 1
-            if not page.enter_block(header):
+            if not excerpt.enter_block(header):
                 continue
             block = self._block(header)
-            if block.rare is None or page.wants_common(block):
-                page.add_block(block, block.events, self._unpacker)
+            if block.rare is None or excerpt.wants_common(block):
+                excerpt.add_block(block, block.events, self._unpacker)
             else:
-                page.add_block(block, block.rare, self._unpacker)
+                excerpt.add_block(block, block.rare, self._unpacker)

@@ -1,4 +1,4 @@
-"""The data types of the log: windows, the positions between them, and the pages and gaps of readers.
+"""The data types of the log: windows, the positions between them, and the excerpts and gaps of readers.
 
 A *window* has the events of about one tick. Each event is a *fragment*, its JSON, and a *facet*, the properties that
 filters test. Beside events, a window has the *marks* of the module ``marks``: what happened to the publishers.
@@ -24,9 +24,9 @@ from vizd.events.json_layout import split_events
 __all__ = [
     "END",
     "START",
+    "Excerpt",
+    "ExcerptLimits",
     "Gap",
-    "Page",
-    "PageLimits",
     "Position",
     "Window",
     "WindowContents",
@@ -404,14 +404,14 @@ class Gap:
 
 
 @dataclass(frozen=True, slots=True)
-class PageLimits:
-    """The limits of one page. The window that reaches a limit is the last one. A page can also end earlier.
+class ExcerptLimits:
+    """The limits of one excerpt. The window that reaches a limit is the last one. An excerpt can also end earlier.
 
-    The defaults keep the work for a page at about a millisecond, so that readers do not delay the reactor.
+    The defaults keep the work for an excerpt at about a millisecond, so that readers do not delay the reactor.
 
-    :ivar windows: the number of windows in the page.
+    :ivar windows: the number of windows in the excerpt.
     :ivar scanned: the number of windows that are checked, whether they are wanted or not.
-    :ivar memory_bytes: the size of the windows in the page.
+    :ivar memory_bytes: the size of the windows in the excerpt.
     :ivar needs_events: if it is false, the windows may have only their times and marks, which can be much quicker.
     """
 
@@ -422,7 +422,7 @@ class PageLimits:
 
 
 @dataclass(frozen=True, slots=True)
-class Page:
+class Excerpt:
     """The result of one read.
 
     :ivar gap: the windows after the reader's position that are trimmed or damaged, or ``None``.

@@ -23,7 +23,7 @@ from vizd.incident_file.stored import Index
 __all__ = ["OpenBlock", "Unpack", "WindowAt"]
 
 WindowAt = Callable[[int, bool], Window]
-"""Returns the window with this index in one block; its second argument is ``PageLimits.needs_events``. It raises
+"""Returns the window with this index in one block; its second argument is ``ExcerptLimits.needs_events``. It raises
 ``ValueError`` if the window is damaged."""
 Unpack = Callable[[], WindowAt]
 """Decompresses one block. It raises ``ValueError`` if the block is damaged."""

@@ -19,7 +19,7 @@ from vizd.eventlog.disk.rows import StoredSummary
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
-from vizd.eventlog.window import Gap, Page, PageLimits, Position, Window, WindowContents, WindowDraft
+from vizd.eventlog.window import Excerpt, ExcerptLimits, Gap, Position, Window, WindowContents, WindowDraft
 from vizd.incident_file.blocks import Unpack, WindowAt
 
 __all__ = ["FileLog"]
@@ -30,18 +30,18 @@ _Wanted = Callable[[WindowContents], bool]
 _KEPT_BLOCKS = 4
 """The number of blocks that stay unpacked, for readers that continue in the same block."""
 _SCANNED_PER_BLOCK = 500
-"""For ``PageLimits.scanned``, a block counts as so many windows, because unpacking it takes about a millisecond."""
+"""For ``ExcerptLimits.scanned``, a block counts as so many windows, because unpacking it takes about a millisecond."""
 _POSITION_LIMIT = 2**62
 """The numbers of a position are below this, so that they still fit into 64 bits when those of a file are added."""
 
 
-class _GrowingPage:
-    """The windows that have been read for a page, and the position that reading has reached.
+class _GrowingExcerpt:
+    """The windows that have been read for an excerpt, and the position that reading has reached.
 
-    :ivar scan_room: what is left of ``PageLimits.scanned``.
+    :ivar scan_room: what is left of ``ExcerptLimits.scanned``.
     """
 
-    def __init__(self, position: Position, limits: PageLimits) -> None:
+    def __init__(self, position: Position, limits: ExcerptLimits) -> None:
         self.position = position
         self.windows: list[Window] = []
         self.scan_room = limits.scanned
@@ -143,12 +143,12 @@ class FileLog(BaseLog):
         """Add the state at a position."""
         insort(self._keyframes, keyframe, key=_seq_of)
 
-    def windows(self, position: Position, stop: Position, limits: PageLimits | None = None) -> Iterator[Window]:
+    def windows(self, position: Position, stop: Position, limits: ExcerptLimits | None = None) -> Iterator[Window]:
         """Yield the readable windows between two positions."""
         while position.seq < min(stop.seq, self.head.seq):
-            page = self._read_page(position, stop, wanted=lambda _: True, limits=limits or PageLimits())
-            yield from page.windows
-            position = page.position
+            excerpt = self._read_excerpt(position, stop, wanted=lambda _: True, limits=limits or ExcerptLimits())
+            yield from excerpt.windows
+            position = excerpt.position
 
     def keyframe_before(self, position: Position) -> Keyframe:
         """Return the last keyframe at or before a position, as ``read_keyframe`` does."""
@@ -195,62 +195,62 @@ class FileLog(BaseLog):
     async def read_keyframe(self, position: Position) -> Keyframe:
         return self.keyframe_before(position)
 
-    async def read_page(
+    async def read_excerpt(
         self,
         position: Position,
         stop: Position,
         wanted: _Wanted,
-        limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
-    ) -> Page:
-        return self._read_page(position, stop, wanted, limits)
+        limits: ExcerptLimits = ExcerptLimits(),  # noqa: B008 -- frozen
+    ) -> Excerpt:
+        return self._read_excerpt(position, stop, wanted, limits)
 
-    def _read_page(self, position: Position, stop: Position, wanted: _Wanted, limits: PageLimits) -> Page:
+    def _read_excerpt(self, position: Position, stop: Position, wanted: _Wanted, limits: ExcerptLimits) -> Excerpt:
         gap, start = self._skip_trimmed(position, stop)
         stop_seq = min(stop.seq, self.head.seq)
-        page = _GrowingPage(start, limits)
-        while page.position.seq < stop_seq and page.scan_room > 0 and not page.is_full:
-            block = self._block_index(page.position.seq + 1)
-            unreadable_until = self._try_block(page, block, stop_seq, wanted)
+        excerpt = _GrowingExcerpt(start, limits)
+        while excerpt.position.seq < stop_seq and excerpt.scan_room > 0 and not excerpt.is_full:
+            block = self._block_index(excerpt.position.seq + 1)
+            unreadable_until = self._try_block(excerpt, block, stop_seq, wanted)
             if unreadable_until is not None:
-                # A page can have a gap only at its start. Otherwise it ends here, and the next page has the gap.
-                if gap is None and page.position.seq == start.seq:
-                    return _gap_page(start, unreadable_until, stop, self._headers[block])
+                # An excerpt can have a gap only at its start. Otherwise it ends here, and the next excerpt has the gap.
+                if gap is None and excerpt.position.seq == start.seq:
+                    return _gap_excerpt(start, unreadable_until, stop, self._headers[block])
                 break
-        return Page(gap, page.windows, page.position)
+        return Excerpt(gap, excerpt.windows, excerpt.position)
 
-    def _try_block(self, page: _GrowingPage, block: int, stop_seq: int, wanted: _Wanted) -> Position | None:
-        """Add the wanted windows of a block to a page.
+    def _try_block(self, excerpt: _GrowingExcerpt, block: int, stop_seq: int, wanted: _Wanted) -> Position | None:
+        """Add the wanted windows of a block to an excerpt.
 
         :return: ``None``; or, if windows are missing or damaged, the position at which reading can go on.
         """
         header = self._headers[block]
-        are_windows_missing = page.position.seq < header.before.seq
+        are_windows_missing = excerpt.position.seq < header.before.seq
         if are_windows_missing:
             return header.before
         try:
-            self._read_block(page, block, stop_seq, wanted)
+            self._read_block(excerpt, block, stop_seq, wanted)
         except ValueError, msgspec.MsgspecError:
             return header.after
         return None
 
-    def _read_block(self, page: _GrowingPage, block: int, stop_seq: int, wanted: _Wanted) -> None:
-        """Add the wanted windows of a block to a page, from its position on, until it is full.
+    def _read_block(self, excerpt: _GrowingExcerpt, block: int, stop_seq: int, wanted: _Wanted) -> None:
+        """Add the wanted windows of a block to an excerpt, from its position on, until it is full.
 
-        :raises ValueError: a window is damaged. The page keeps those before it.
+        :raises ValueError: a window is damaged. The excerpt keeps those before it.
         """
         header = self._headers[block]
-        first_index = page.position.seq - header.before.seq
+        first_index = excerpt.position.seq - header.before.seq
         end_index = min(len(header), stop_seq - header.before.seq)
-        page.scan_room -= _SCANNED_PER_BLOCK
+        excerpt.scan_room -= _SCANNED_PER_BLOCK
         if wanted(header.everything):
             for index in range(first_index, end_index):
                 if wanted(_summary_of(header, index)):
                     # A block is unpacked only for a window that is wanted.
                     window_at = self._unpack_cached(block)
-                    page.add(window_at(index, page.needs_events))
-                    if page.is_full:
+                    excerpt.add(window_at(index, excerpt.needs_events))
+                    if excerpt.is_full:
                         return
-        page.position = header.position(end_index - 1)
+        excerpt.position = header.position(end_index - 1)
 
 
 def _summary_of(header: BlockHeader, index: int) -> StoredSummary:
@@ -259,12 +259,12 @@ def _summary_of(header: BlockHeader, index: int) -> StoredSummary:
     return StoredSummary(type_bits, header.everything.nodes, header.everything.shards)
 
 
-def _gap_page(start: Position, unreadable_until: Position, stop: Position, header: BlockHeader) -> Page:
-    """Return a page that only has the gap for windows that are missing before a block, or damaged in it."""
+def _gap_excerpt(start: Position, unreadable_until: Position, stop: Position, header: BlockHeader) -> Excerpt:
+    """Return an excerpt that only has the gap for windows that are missing before a block, or damaged in it."""
     end = stop if stop.seq < unreadable_until.seq else unreadable_until
     # Missing windows last until the block starts. Any other gap ends with its last window.
     to_ms = header.starts[0] if end == header.before else end.end_ms
-    return Page(Gap.between(start, end, to_ms, "corrupt"), [], end)
+    return Excerpt(Gap.between(start, end, to_ms, "corrupt"), [], end)
 
 
 def _check_position(position: Position) -> None:

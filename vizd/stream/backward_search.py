@@ -7,7 +7,7 @@ that it has found, like any other history. So neither step needs memory that gro
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
 from vizd.stream.filter import Filter
-from vizd.stream.history import PAGE_LIMITS
+from vizd.stream.history import EXCERPT_LIMITS
 
 __all__ = ["BackwardSearch"]
 
@@ -41,7 +41,7 @@ class BackwardSearch:
         self._taken_events = 0
         self._oldest_taken_ms: int | None = None
         self.from_ms: int | None = None
-        # The range is searched in stretches, the newest first. A log reads the pages of each stretch forwards.
+        # The range is searched in stretches, the newest first. A log reads the excerpts of each stretch forwards.
         self._stretch_start = end
         self._stretch_end = end
         self._position = end
@@ -61,20 +61,22 @@ class BackwardSearch:
         return self._position.seq >= self._stretch_end.seq
 
     async def step(self) -> None:
-        """Read at most one page."""
+        """Read at most one excerpt."""
         if self._has_read_stretch:
             stretch = self._log.stretch_before(self._stretch_start, self._start, self._filter.may_match)
             self._stretch_start, self._stretch_end = stretch
             self._position = self._stretch_start
         if not self._has_read_stretch:
-            await self._count_page()
+            await self._count_excerpt()
         if self._has_read_stretch:
             self._take_windows()
 
-    async def _count_page(self) -> None:
-        page = await self._log.read_page(self._position, self._stretch_end, self._filter.may_match, PAGE_LIMITS)
-        self._position = page.position
-        for window in page.windows:
+    async def _count_excerpt(self) -> None:
+        excerpt = await self._log.read_excerpt(
+            self._position, self._stretch_end, self._filter.may_match, EXCERPT_LIMITS
+        )
+        self._position = excerpt.position
+        for window in excerpt.windows:
             counts = window.counts if self._filter.matches_all else window.count_events(self._filter.matches)
             if any(counts):
                 self._stretch_counts.append((window.start_ms, sum(counts)))

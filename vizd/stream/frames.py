@@ -26,7 +26,7 @@ from vizd.util.bounded import BoundedCache
 __all__ = [
     "MAX_BYTES",
     "MAX_EVENTS",
-    "EncodedPage",
+    "EncodedExcerpt",
     "Frame",
     "FrameCache",
     "SelectedEvents",
@@ -173,11 +173,11 @@ def make_position_message(position_text: str, encoder: IEncoder) -> Frame:
 
 
 @dataclass(frozen=True, slots=True)
-class EncodedPage:
-    """A page of the log as one message.
+class EncodedExcerpt:
+    """An excerpt of the log as one message.
 
-    :ivar frame: ``None``: no event of the page passes the filter.
-    :ivar position: the position after the page.
+    :ivar frame: ``None``: no event of the excerpt passes the filter.
+    :ivar position: the position after the excerpt.
     """
 
     frame: Frame | None
@@ -192,7 +192,7 @@ class FrameCache:
 
     :cvar MAX_KEPT: the limit of items in each cache; 200 different filters in both encodings fit for two ticks.
     :cvar MAX_KEPT_BYTES: the limit of each cache of new events.
-    :cvar MAX_PAST_BYTES: the limit of each other cache: pages behind the head, and snapshots.
+    :cvar MAX_PAST_BYTES: the limit of each other cache: excerpts behind the head, and snapshots.
     :cvar MAX_WINDOWS: for how many windows the single events are kept as MessagePack.
     """
 
@@ -210,7 +210,7 @@ class FrameCache:
         self.first_states: WeakValueDictionary[tuple[Filter, Any], Any] = WeakValueDictionary()
         self._parts = BoundedCache[tuple[bytes, int], SelectedEvents | None](self.MAX_KEPT, self.MAX_KEPT_BYTES)
         self._batches = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_KEPT_BYTES)
-        self._pages = BoundedCache[tuple[bytes, str, int, bool], EncodedPage](self.MAX_KEPT, self.MAX_PAST_BYTES)
+        self._excerpts = BoundedCache[tuple[bytes, str, int, bool], EncodedExcerpt](self.MAX_KEPT, self.MAX_PAST_BYTES)
         self._states = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_PAST_BYTES)
         # By the seq of a window: the MessagePack of its events, by their JSON.
         self._encoded = BoundedCache[int, dict[bytes, bytes]](self.MAX_WINDOWS, self.MAX_KEPT_BYTES)
@@ -262,7 +262,7 @@ class FrameCache:
         frame = make_batch(parts, events, encoder, extras)
         return self._batches.store(key, frame, len(frame.payload))
 
-    def encode_page(
+    def encode_excerpt(
         self,
         windows: Sequence[Window],
         start: Position,
@@ -271,11 +271,11 @@ class FrameCache:
         encoder: IEncoder,
         *,
         is_before_state: bool = False,
-    ) -> EncodedPage:
-        """Make one batch of a page of the log, and cache it. It ends before a window that does not fit.
+    ) -> EncodedExcerpt:
+        """Make one batch of an excerpt of the log, and cache it. It ends before a window that does not fit.
 
-        :param start: the position before the page.
-        :param end: the position after the page.
+        :param start: the position before the excerpt.
+        :param end: the position after the excerpt.
         """
         key = event_filter.cache_key, encoder.name, start.seq, is_before_state
         parts = []
@@ -292,17 +292,17 @@ class FrameCache:
             size_bytes += part.size_bytes
             after_last_part = window.position
         if not parts:
-            return self._pages.store(key, EncodedPage(None, end), size_bytes=0)
+            return self._excerpts.store(key, EncodedExcerpt(None, end), size_bytes=0)
         events = [event for part in parts for event in encoder.events(part.fragments)]
         text = self.position_text(end, is_before_state=is_before_state)
         frame = make_batch(parts, events, encoder, {"position": text})
-        return self._pages.store(key, EncodedPage(frame, end), len(frame.payload))
+        return self._excerpts.store(key, EncodedExcerpt(frame, end), len(frame.payload))
 
-    def cached_page(
+    def cached_excerpt(
         self, start: Position, event_filter: Filter, encoder: IEncoder, *, is_before_state: bool = False
-    ) -> EncodedPage | None:
-        """Return the page that starts at ``start``; ``None``: it is not in the cache."""
-        return self._pages.get((event_filter.cache_key, encoder.name, start.seq, is_before_state))
+    ) -> EncodedExcerpt | None:
+        """Return the excerpt that starts at ``start``; ``None``: it is not in the cache."""
+        return self._excerpts.get((event_filter.cache_key, encoder.name, start.seq, is_before_state))
 
     def state_batch(
         self,

@@ -28,7 +28,7 @@ MAX_INTERVAL_MS = 5_000
 """The maximum of ``interval_ms``. The windows of this time are in memory, and it is not above the interval of
 ``position`` messages."""
 NEAR_WINDOWS = 20
-"""Up to this distance from the head, a reader takes its windows from memory, and needs no pages. With the default
+"""Up to this distance from the head, a reader takes its windows from memory, and needs no excerpts. With the default
 length of windows, it is a second."""
 NEAR_MS = 1_000
 """A reader with an interval is also near the head while it is behind by at most its interval and this time."""
@@ -106,7 +106,7 @@ class HeadReader:
 
     @property
     def is_near(self) -> bool:
-        """Whether the next windows are in memory and near the head, so no page has to be read."""
+        """Whether the next windows are in memory and near the head, so no excerpt has to be read."""
         if self.position.seq < self._log.tail.seq:
             return False
         head = self._log.head

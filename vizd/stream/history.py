@@ -1,9 +1,9 @@
 """A history: a range of the log that a client has requested, oldest window first, beside its live stream.
 
-``HistoryCursor`` does no I/O. Its owner reads the page that ``next_request`` describes, and passes it to ``add_page``.
-Live streams that are behind the head request their pages in the same way.
+``HistoryCursor`` does no I/O. Its owner reads the excerpt that ``next_request`` describes, and passes it to
+``add_excerpt``. Live streams that are behind the head request their excerpts in the same way.
 
-Histories over HTTP do not use the cursor. They share its ``PAGE_LIMITS``. Their range may have no end, so they
+Histories over HTTP do not use the cursor. They share its ``EXCERPT_LIMITS``. Their range may have no end, so they
 find their last position with ``end_of_range``.
 """
 
@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Gap, Page, PageLimits, Position, WindowContents
+from vizd.eventlog.window import Excerpt, ExcerptLimits, Gap, Position, WindowContents
 from vizd.events.selection import IdSelection
 from vizd.messages import websocket as messages
 from vizd.stream.encoding import IEncoder
@@ -23,18 +23,18 @@ from vizd.stream.gaps import gap_fields, pending_gap, start_gap
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
 __all__ = [
-    "PAGE_LIMITS",
+    "EXCERPT_LIMITS",
+    "ExcerptRequest",
     "FindMissing",
     "HistoryCursor",
-    "PageRequest",
     "RangeWait",
     "ReadRequest",
     "end_of_range",
     "log_from_ms",
 ]
 
-PAGE_LIMITS = PageLimits()
-"""The limits of a page of a history: the defaults, with which a page takes about a millisecond."""
+EXCERPT_LIMITS = ExcerptLimits()
+"""The limits of an excerpt of a history: the defaults, with which an excerpt takes about a millisecond."""
 FindMissing = Callable[[int, int, IdSelection], dict[str, Any]]
 """Returns the fields ``lost`` and ``unrecorded`` of a history, from its start, its end and its nodes."""
 
@@ -52,13 +52,13 @@ def log_from_ms(log: ILog, now_ms: int) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class PageRequest:
-    """The page that a reader needs next: the arguments of ``ILog.read_page``."""
+class ExcerptRequest:
+    """The excerpt that a reader needs next: the arguments of ``ILog.read_excerpt``."""
 
     position: Position
     stop: Position
     wanted: Callable[[WindowContents], bool]
-    limits: PageLimits
+    limits: ExcerptLimits
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +68,7 @@ class RangeWait:
     to_ms: int
 
 
-ReadRequest = PageRequest | ViewRequest | ScanStep | RangeWait
+ReadRequest = ExcerptRequest | ViewRequest | ScanStep | RangeWait
 """What a cursor can need to continue. Its owner serves the request when the reactor has time."""
 
 
@@ -168,19 +168,19 @@ class HistoryCursor:
             return self._snapshot.next_request()
         if self._has_read_all:
             return None
-        return PageRequest(self._position, stop=self._stop, wanted=self._filter.may_match, limits=PAGE_LIMITS)
+        return ExcerptRequest(self._position, stop=self._stop, wanted=self._filter.may_match, limits=EXCERPT_LIMITS)
 
     def skip_state(self) -> None:
-        """Continue without the state, which is no longer available. If windows are missing, the next page says so."""
+        """Continue without the state, which is gone. If windows are missing, the next excerpt says so."""
         self._snapshot = None
 
-    def add_page(self, page: Page) -> None:
-        """Add the page that the cursor has requested."""
+    def add_excerpt(self, excerpt: Excerpt) -> None:
+        """Add the excerpt that the cursor has requested."""
         if self.ended:
             return
-        self._gap = page.gap
-        self._parts += select_from_windows(page.windows, self._filter)
-        self._position = page.position
+        self._gap = excerpt.gap
+        self._parts += select_from_windows(excerpt.windows, self._filter)
+        self._position = excerpt.position
 
     def due_in_ms(self, now_ms: float) -> float | None:
         """Return in how many milliseconds ``pull`` has a message; ``None``: not before ``next_request`` is served.

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from zope.interface import Attribute, Interface
 
-from vizd.eventlog.window import Page, Position
+from vizd.eventlog.window import Excerpt, Position
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
 from vizd.stream.history import ReadRequest
@@ -82,11 +82,11 @@ class ICursor(Interface):
     def is_blocked() -> bool:
         """Return whether new windows change nothing for ``pull`` until ``next_request`` has been served."""
 
-    def add_page(page: Page) -> None:
-        """Add the requested page."""
+    def add_excerpt(excerpt: Excerpt) -> None:
+        """Add the requested excerpt."""
 
-    def use_cached_page() -> bool:
-        """Use the requested page if another client has read the same one; return whether it was available."""
+    def use_cached_excerpt() -> bool:
+        """Use the requested excerpt if another client has read the same one; return whether it was available."""
 
     def skip_state() -> Frame | None:
         """Continue without the requested state, which is no longer available.

@@ -4,7 +4,7 @@ The cursor takes each message from the first of these that has one:
 
     PendingState    the state of the cluster as of its position, if the client needs it
     a gap           if windows were deleted or damaged, or the client exceeds its ``LagLimit``
-    PageReader      pages of the log, while the client is far behind the head
+    ExcerptReader      excerpts of the log, while the client is far behind the head
     HeadReader      near the head: each window when it arrives, in frames that equal clients share
 
 During a pause, only the state is sent. Events that the client has not read stay in the log.
@@ -20,9 +20,10 @@ from typing import Any
 from zope.interface import implementer
 
 from vizd.eventlog.interfaces import ILog, as_stalling
-from vizd.eventlog.window import Gap, Page, Position
+from vizd.eventlog.window import Excerpt, Gap, Position
 from vizd.state.newest.view import View
 from vizd.stream.encoding import IEncoder
+from vizd.stream.excerpt_reader import ExcerptReader
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_gap_message
 from vizd.stream.gaps import Skip, SkipReason, restart_gap, skipped_gap
@@ -30,7 +31,6 @@ from vizd.stream.head_reader import HeadReader
 from vizd.stream.history import ReadRequest
 from vizd.stream.interfaces import ICursor, StreamStart
 from vizd.stream.lag_limit import LagLimit
-from vizd.stream.page_reader import PageReader
 from vizd.stream.pending_state import PendingState, StateScope
 from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import Snapshot, StateRequest
@@ -87,7 +87,7 @@ class LiveCursor:
             max_lag_ms += interval_ms
         self._lag_limit = LagLimit(max_lag_ms)
         self._state = PendingState(log, view, frames, encoder, self._reader)
-        self._pages = PageReader(frames, encoder, self._reader)
+        self._excerpts = ExcerptReader(frames, encoder, self._reader)
 
     @property
     def filter(self) -> Filter:
@@ -132,7 +132,7 @@ class LiveCursor:
     def set_filter(self, event_filter: Filter, *, with_state: bool) -> None:
         """Replace the filter. A state that is not complete starts again under the new one."""
         self._reader.filter = event_filter
-        self._pages.drop_page()
+        self._excerpts.drop_excerpt()
         if not (with_state or self._state.is_pending):
             return
         scope = StateScope(self.explicit_state_request) if with_state else self._state.scope
@@ -145,7 +145,7 @@ class LiveCursor:
     def pause(self) -> None:
         """Pause the live events. A state is still sent, and a postponed one starts now."""
         self.is_paused = True
-        self._pages.drop_page()
+        self._excerpts.drop_excerpt()
         if self._state.postponed_at:
             self._state.restart(self._state.scope)
 
@@ -170,7 +170,7 @@ class LiveCursor:
             return 0 if self._state.snapshot.is_due() else None
         if self.is_paused:
             return None
-        if self._pages.unsent_page or self._state.is_postponement_over or self._required_skip() is not None:
+        if self._excerpts.unsent_excerpt or self._state.is_postponement_over or self._required_skip() is not None:
             return 0
         if not self._reader.is_near:
             return None
@@ -180,7 +180,7 @@ class LiveCursor:
         self._reader.interval_ms = 0
 
     def shared_reader(self) -> HeadReader | None:
-        has_own_messages = self._state.snapshot or self._state.postponed_at or self._pages.unsent_page
+        has_own_messages = self._state.snapshot or self._state.postponed_at or self._excerpts.unsent_excerpt
         if has_own_messages or self.is_paused or self._lag_limit.is_catching_up:
             return None
         if not self._reader.is_at_head or self._reader.has_provisional_windows:
@@ -197,11 +197,11 @@ class LiveCursor:
         skip = self._required_skip()
         if skip is not None:
             frame = self._skip_to(skip.position, skip.reason)
-        if frame is None and self._pages.unsent_page:
-            frame = self._pages.pull()
+        if frame is None and self._excerpts.unsent_excerpt:
+            frame = self._excerpts.pull()
 
         if frame is not None:
-            # A gap and a page both have the new position.
+            # A gap and an excerpt both have the new position.
             self._reader.record_position_sent(now_ms)
         elif self._reader.is_near:
             frame = self._reader.pull(now_ms)
@@ -238,18 +238,18 @@ class LiveCursor:
             return self._state.snapshot.next_request()
         if self.is_paused or self._reader.is_near:
             return None
-        return self._pages.next_request()
+        return self._excerpts.next_request()
 
     def is_blocked(self) -> bool:
-        """Return ``False``: even while a page is being read, a new window can make a ``slow`` gap due."""
+        """Return ``False``: even while an excerpt is being read, a new window can make a ``slow`` gap due."""
         return False
 
-    def add_page(self, page: Page) -> None:
-        self._pages.add_page(page)
+    def add_excerpt(self, excerpt: Excerpt) -> None:
+        self._excerpts.add_excerpt(excerpt)
         self._record_lag()
 
-    def use_cached_page(self) -> bool:
-        was_cached = self._pages.use_cached_page()
+    def use_cached_excerpt(self) -> bool:
+        was_cached = self._excerpts.use_cached_excerpt()
         if was_cached:
             self._record_lag()
         return was_cached
@@ -290,7 +290,7 @@ class LiveCursor:
             return Skip(self._log.head, "slow")
         if self.position.seq < self._log.oldest.seq:
             return Skip(self._log.oldest, "trimmed")
-        after_damage = self._pages.after_damage
+        after_damage = self._excerpts.after_damage
         if after_damage and after_damage.seq > self.position.seq:
             return Skip(after_damage, "corrupt")
         return None
@@ -298,7 +298,7 @@ class LiveCursor:
     def _skip_to(self, position: Position, reason: SkipReason) -> Frame | None:
         """Continue at ``position``. Return the ``gap`` frame if events are missing."""
         gap = skipped_gap(self._log, self.position, position, reason)
-        self._pages.skip_to(position)
+        self._excerpts.skip_to(position)
         if gap is None:
             return None
         # Trimmed windows are reported even if they had no events (``docs/reference/websocket.md``, "Gaps").

@@ -7,7 +7,7 @@
 
 Live events wait while a state is being sent. Each change of the filter restarts it, so frequent changes could stop the
 live events for good. A change therefore postpones the state once they have waited for ``MAX_STATE_DELAY_MS``: first
-the live events are sent up to the head, or one page of them.
+the live events are sent up to the head, or one excerpt of them.
 """
 
 from collections.abc import Callable

@@ -2,7 +2,7 @@
 
     receive(message) ─▶ ┌─────────┐ ─▶ pull() -> frame, or ``None``
                         │ Session │
-    head of the log  ─▶ └─────────┘ ◀─ complete_request(): the pages of the log that its cursors have requested
+    head of the log  ─▶ └─────────┘ ◀─ complete_request(): the excerpts of the log that its cursors have requested
 
 A session has no queue of events. What the client has not read stays in the log, and ``pull`` is called only while the
 socket accepts a frame. Replies to messages of the client are queued. Their number is bounded, because the owner of the
@@ -19,14 +19,14 @@ from typing import Any
 from msgspec.structs import replace
 
 from vizd.eventlog.interfaces import NEVER_STALLING, ILog, as_stalling
-from vizd.eventlog.window import Page
+from vizd.eventlog.window import Excerpt
 from vizd.messages.websocket import Connected, Error, FromDaemon, LogStall, Pong
 from vizd.state.newest.view import View
 from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
 from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
-from vizd.stream.history import FindMissing, HistoryCursor, PageRequest, RangeWait, ReadRequest
+from vizd.stream.history import ExcerptRequest, FindMissing, HistoryCursor, RangeWait, ReadRequest
 from vizd.stream.interfaces import ICursor
 from vizd.stream.requests import (
     ClientMessage,
@@ -271,23 +271,23 @@ class Session:
             return self._live, self._history
         return (self._live,)
 
-    def use_cached_page(self, request: ReadRequest) -> bool:
-        """Serve a request of the live stream with a page that another client has read; return whether there was one."""
-        if not isinstance(request, PageRequest) or self._live.next_request() != request:
+    def use_cached_excerpt(self, request: ReadRequest) -> bool:
+        """Serve a request of the live stream with another client's excerpt; return whether there was one."""
+        if not isinstance(request, ExcerptRequest) or self._live.next_request() != request:
             return False
-        return self._live.use_cached_page()
+        return self._live.use_cached_excerpt()
 
-    def complete_request(self, request: ReadRequest, result: Page | View | None) -> None:
+    def complete_request(self, request: ReadRequest, result: Excerpt | View | None) -> None:
         """Pass on what a cursor has requested. It is ignored if no cursor needs it any more.
 
-        :param result: a page; a view, or ``None`` if it is no longer available; ``None`` for the other requests.
+        :param result: an excerpt; a view, or ``None`` if it is no longer available; ``None`` for the other requests.
         """
         cursor = self._cursor_with_request(request)
         if cursor is None:
             return
         match request, result:
-            case PageRequest(), Page():
-                cursor.add_page(result)
+            case ExcerptRequest(), Excerpt():
+                cursor.add_excerpt(result)
             case ViewRequest(), View():
                 request.snapshot.set_view(result)
             case ViewRequest(), _:

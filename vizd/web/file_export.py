@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from vizd.diagnosis.engines.fold import STORAGE_PART
 from vizd.eventlog.interfaces import ILog, Trimmed
 from vizd.eventlog.keyframe import STATE
-from vizd.eventlog.window import START, Gap, Page, PageLimits, Position, Window
+from vizd.eventlog.window import START, Excerpt, ExcerptLimits, Gap, Position, Window
 from vizd.folds import Folds
 from vizd.incident_file.chunks import Writable
 from vizd.incident_file.stored import STATE_EVERY_EVENTS, Index, LogHeader, Piece, StoredFolds, start_timeline
@@ -40,7 +40,7 @@ _MAX_ATTEMPTS = 5
 """How many first windows are tried. The log may delete one while the state before it is computed."""
 _NODES_PER_SLICE = 50
 """How many nodes of the header's coverage are described in one slice."""
-_PAGE_LIMITS = PageLimits(windows=16, memory_bytes=48 * 1024)
+_EXCERPT_LIMITS = ExcerptLimits(windows=16, memory_bytes=48 * 1024)
 """How much of the log is converted in one slice. That takes about 3 ms."""
 _MAX_BLOCK_WINDOWS = 200
 """A block also ends after this many windows, because empty ones would never fill it."""
@@ -109,14 +109,14 @@ async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None
         except Trimmed:
             earliest = log.next_keyframe_position(position) or earliest
             continue
-        page = await log.read_page(position, end, lambda _: True, PageLimits(windows=1))
-        was_deleted_meanwhile = page.gap is not None and page.gap.reason == "trimmed"
+        excerpt = await log.read_excerpt(position, end, lambda _: True, ExcerptLimits(windows=1))
+        was_deleted_meanwhile = excerpt.gap is not None and excerpt.gap.reason == "trimmed"
         if was_deleted_meanwhile:
             continue
         skips_windows = position != log.position_before_ms(from_ms or 0)
         is_late = skips_windows or trimmed_gap(log, from_ms or 0, to_ms) is not None
-        if page.windows:
-            return _Start(state, page.windows[0].start_ms, is_late)
+        if excerpt.windows:
+            return _Start(state, excerpt.windows[0].start_ms, is_late)
         # The first window is unreadable, so the end of the one before it stands for its start.
         return _Start(state, position.end_ms or 0, is_late)
     raise NoWindows("the log has no window of this time span")
@@ -313,27 +313,27 @@ class _Export:
         last_state_check = position
         while position.seq < end.seq:
             await self._wait()
-            page = await self._parts.log.read_page(position, end, lambda _: True, _PAGE_LIMITS)
-            self._add_page(position, page)
-            position = page.position
+            excerpt = await self._parts.log.read_excerpt(position, end, lambda _: True, _EXCERPT_LIMITS)
+            self._add_excerpt(position, excerpt)
+            position = excerpt.position
 
             events_since_check = position.total_events - last_state_check.total_events
             # The reader cannot compute the state across a gap.
-            if page.gap or events_since_check >= STATE_EVERY_EVENTS:
+            if excerpt.gap or events_since_check >= STATE_EVERY_EVENTS:
                 last_state_check = position
                 await self._add_newer_state(position)
         self._blocks.end_block()
         return position
 
-    def _add_page(self, position: Position, page: Page) -> None:
-        """Add the gap and the windows of the page that was read at ``position``."""
-        if page.gap:
-            self._blocks.add_gap(page.gap)
-        if not page.windows:
+    def _add_excerpt(self, position: Position, excerpt: Excerpt) -> None:
+        """Add the gap and the windows of the excerpt that was read at ``position``."""
+        if excerpt.gap:
+            self._blocks.add_gap(excerpt.gap)
+        if not excerpt.windows:
             return
-        before = _position_before(page.windows[0]) if page.gap else position
-        self._blocks.add_windows(before, page.windows)
-        for window in page.windows:
+        before = _position_before(excerpt.windows[0]) if excerpt.gap else position
+        self._blocks.add_windows(before, excerpt.windows)
+        for window in excerpt.windows:
             self._timeline.fold(window)
 
     async def _add_newer_state(self, position: Position) -> None:

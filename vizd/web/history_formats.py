@@ -27,7 +27,7 @@ class IFormat(Interface):
         """Return the start of the answer."""
 
     def format_batch(batch: SelectedEvents) -> Sequence[bytes]:
-        """Return the selected events of a window. They are in pieces, so that a page is copied only once."""
+        """Return the selected events of a window. They are in pieces, so that an excerpt is copied only once."""
 
     def format_gap(gap: Gap) -> bytes:
         """Return a gap; or nothing, if this format lists the gaps at the end."""

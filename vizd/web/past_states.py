@@ -10,18 +10,18 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from vizd.eventlog.interfaces import ILog, Trimmed
-from vizd.eventlog.window import PageLimits, Position, Window
+from vizd.eventlog.window import ExcerptLimits, Position, Window
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
-from vizd.state.newest.replay import replay_pages
+from vizd.state.newest.replay import replay_excerpts
 from vizd.state.newest.view import View
 from vizd.web.read_slots import Rank, SharedReads
 from vizd.web.scheduling import ReadScheduler, Urgency
 
 __all__ = ["PastStates"]
 
-MAX_REPLAYED_PAGES = 128
-"""So many pages are read before they are folded: 25 s at 10,000 events/s. They stay compressed, in about 12 MB."""
+MAX_REPLAYED_EXCERPTS = 128
+"""So many excerpts are read before they are folded: 25 s at 10,000 events/s. They stay compressed, in about 12 MB."""
 MAX_KEPT_VIEWS = 2
 """One for a position that many clients need, such as the oldest, and one for a user who looks at the past."""
 
@@ -77,20 +77,20 @@ class PastStates:
         return projection.view()
 
     async def _advance(self, projection: Projection, stop: Position) -> None:
-        """Fold up to ``MAX_REPLAYED_PAGES`` pages before ``stop``. A page with a gap is the last one."""
-        pages: list[Sequence[Window]] = []
+        """Fold up to ``MAX_REPLAYED_EXCERPTS`` excerpts before ``stop``. An excerpt with a gap is the last one."""
+        excerpts: list[Sequence[Window]] = []
         position = projection.position
         gap = None
-        while position.seq < stop.seq and len(pages) < MAX_REPLAYED_PAGES and gap is None:
+        while position.seq < stop.seq and len(excerpts) < MAX_REPLAYED_EXCERPTS and gap is None:
             await self._read_scheduler.schedule_read()
-            page = await self._log.read_page(position, stop, lambda _: True, PageLimits())
-            pages.append(page.windows)
-            position = page.position
-            gap = page.gap
+            excerpt = await self._log.read_excerpt(position, stop, lambda _: True, ExcerptLimits())
+            excerpts.append(excerpt.windows)
+            position = excerpt.position
+            gap = excerpt.gap
         if gap and gap.reason == "trimmed":
             raise Trimmed(f"window {stop.seq} has been trimmed")
-        for _ in replay_pages(projection, pages):
+        for _ in replay_excerpts(projection, excerpts):
             await self._read_scheduler.schedule_read()
-        # Any other gap is damage, so the state goes on without those windows. Such a page has no others.
+        # Any other gap is damage, so the state goes on without those windows. Such an excerpt has no others.
         if gap:
             projection.skip_unreadable(position)

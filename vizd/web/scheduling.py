@@ -1,6 +1,6 @@
 """Divides long work among the iterations of the reactor, so that it does not delay live windows.
 
-``ReadScheduler`` serves readers in turns. In a turn, one reader reads one page of the log or writes one slice of an
+``ReadScheduler`` serves readers in turns. In a turn, one reader reads one excerpt of the log or writes one slice of an
 answer. An iteration normally has one turn, so however many readers there are, live batches and the tick wait only for
 that. Only the dashboards that are not live yet share an iteration. The daemon is overloaded if nodes have to wait for
 it. Then the readers get a limited share of the time.
@@ -41,7 +41,7 @@ class Urgency(IntEnum):
     :cvar ANSWER: an HTTP answer from the folds, such as the summary.
     :cvar STATE: the state that a dashboard needs for its live stream.
     :cvar START: a new dashboard of an overloaded daemon. Those that have started are completed first.
-    :cvar BEHIND: a dashboard that catches up. It never does if it gets its pages more slowly than the log grows.
+    :cvar BEHIND: a dashboard that catches up. It never does if it gets its excerpts more slowly than the log grows.
     :cvar PAST: whatever else reads the log: a history, an export.
     :cvar REMAINING: the rest of the state for a dashboard with a budget, which is live already.
     """
@@ -80,7 +80,7 @@ class ReadScheduler:
         self._pause: IDelayedCall | None = None
 
     def schedule_read(self, urgency: Urgency = Urgency.PAST) -> Deferred[None]:
-        """Return a Deferred that fires when the caller may read one page. It can be cancelled."""
+        """Return a Deferred that fires when the caller may read one excerpt. It can be cancelled."""
         waiting = self._waiting[urgency]
         turn: Deferred[None] = Deferred(canceller=waiting.remove)
         waiting.append(turn)

@@ -19,7 +19,7 @@ from tests.support.eventlog.state_machine import Wanted, now
 from tests.support.processes import preloaded
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import Gap, PageLimits, Position, Window, WindowDraft
+from vizd.eventlog.window import ExcerptLimits, Gap, Position, Window, WindowDraft
 
 WINDOWS = 120
 ROUNDS = 60
@@ -59,20 +59,20 @@ class DamageCase(SynchronousTestCase):
         windows: list[Window] = []
         position = log.oldest
         while position.seq < log.head.seq:
-            page = now(log.read_page(position, log.head, everything))
-            if page.gap:
-                gaps.append(page.gap)
-                self.assertEqual((page.gap.reason, page.gap.from_ms), ("corrupt", position.end_ms))
-                self.assertEqual(list(page.windows), [])
-                self.assertEqual(page.gap.windows, page.position.seq - position.seq)
-                self.assertEqual(page.gap.events, page.position.total_events - position.total_events)
+            excerpt = now(log.read_excerpt(position, log.head, everything))
+            if excerpt.gap:
+                gaps.append(excerpt.gap)
+                self.assertEqual((excerpt.gap.reason, excerpt.gap.from_ms), ("corrupt", position.end_ms))
+                self.assertEqual(list(excerpt.windows), [])
+                self.assertEqual(excerpt.gap.windows, excerpt.position.seq - position.seq)
+                self.assertEqual(excerpt.gap.events, excerpt.position.total_events - position.total_events)
             else:
                 self.assertEqual(
-                    [window.seq for window in page.windows], list(range(position.seq + 1, page.position.seq + 1))
+                    [window.seq for window in excerpt.windows], list(range(position.seq + 1, excerpt.position.seq + 1))
                 )
-            self.assertGreater(page.position.seq, position.seq)
-            windows += page.windows
-            position = page.position
+            self.assertGreater(excerpt.position.seq, position.seq)
+            windows += excerpt.windows
+            position = excerpt.position
         for window in windows:
             self.check(window)
         return gaps, windows
@@ -108,26 +108,26 @@ class SingleDamageTests(DamageCase):
     def test_a_block_with_damaged_facets_and_marks_is_a_gap_and_the_others_are_readable(self) -> None:
         self.check_only_its_block_is_a_gap("rest")
 
-    def test_a_reader_with_small_pages_continues_after_the_gap(self) -> None:
+    def test_a_reader_with_small_excerpts_continues_after_the_gap(self) -> None:
         self.change("UPDATE blocks SET whole = x'00' WHERE seq = 4")
         log = self.open()
-        for limits in (PageLimits(scanned=1), PageLimits(windows=1), PageLimits(memory_bytes=1)):
+        for limits in (ExcerptLimits(scanned=1), ExcerptLimits(windows=1), ExcerptLimits(memory_bytes=1)):
             position = log.oldest
             gaps = 0
             while position.seq < log.head.seq:
-                page = now(log.read_page(position, log.head, everything, limits))
-                self.assertGreater(page.position.seq, position.seq)
-                if page.gap is not None:
+                excerpt = now(log.read_excerpt(position, log.head, everything, limits))
+                self.assertGreater(excerpt.position.seq, position.seq)
+                if excerpt.gap is not None:
                     gaps += 1
-                position = page.position
+                position = excerpt.position
             self.assertEqual(gaps, 1)
         now(log.close())
 
     def test_a_reader_that_does_not_want_the_block_receives_no_gap(self) -> None:
         self.change("UPDATE blocks SET whole = x'00' WHERE seq = 4")
         log = self.open()
-        page = now(log.read_page(log.oldest, log.head, lambda _: False))
-        self.assertIsNone(page.gap)
+        excerpt = now(log.read_excerpt(log.oldest, log.head, lambda _: False))
+        self.assertIsNone(excerpt.gap)
         now(log.close())
 
     def test_a_block_with_a_damaged_header_is_a_gap_of_the_same_size(self) -> None:
@@ -356,7 +356,7 @@ class PositionTests(DamageCase):
     def test_a_position_inside_lost_windows_continues_after_them(self) -> None:
         self.change("UPDATE blocks SET head = x'00' WHERE seq = 4")
         log = self.open()
-        page = now(log.read_page(Position(4, 0, 200), log.head, everything))
-        self.assertIsNotNone(page.gap)
-        self.assertEqual((page.gap.windows, page.position.seq), (2, 6))
+        excerpt = now(log.read_excerpt(Position(4, 0, 200), log.head, everything))
+        self.assertIsNotNone(excerpt.gap)
+        self.assertEqual((excerpt.gap.windows, excerpt.position.seq), (2, 6))
         now(log.close())

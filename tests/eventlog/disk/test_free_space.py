@@ -116,7 +116,7 @@ class FreeSpaceTests(SynchronousTestCase):
         kept = self.log.oldest
         self.append(40)
         self.assertLess(self.log.oldest.seq, self.log.head.seq - 100, "no more than necessary is trimmed")
-        page = now(self.log.read_page(kept, self.log.head, Wanted(empty=True)))
+        page = now(self.log.read_excerpt(kept, self.log.head, Wanted(empty=True)))
         self.assertTrue(page.windows)
 
     def test_without_space_nothing_is_stored_until_there_is_some(self) -> None:

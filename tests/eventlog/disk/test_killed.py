@@ -91,10 +91,10 @@ class KilledTests(SynchronousTestCase):
         position = log.oldest
         windows: list[Window] = []
         while position.seq < log.head.seq:
-            page = now(log.read_page(position, log.head, Wanted(empty=True)))
-            self.assertIsNone(page.gap)
-            windows += page.windows
-            position = page.position
+            excerpt = now(log.read_excerpt(position, log.head, Wanted(empty=True)))
+            self.assertIsNone(excerpt.gap)
+            windows += excerpt.windows
+            position = excerpt.position
         self.assertEqual([window.seq for window in windows], list(range(log.oldest.seq + 1, log.head.seq + 1)))
         starts = [window.start_ms for window in windows]
         self.assertEqual(starts, sorted(set(starts)))

@@ -11,7 +11,7 @@ from tests.support.eventlog.drafts import draft
 from tests.support.eventlog.small_blocks import seal_early
 from tests.support.stream.conversation import now
 from vizd.eventlog.disk import reader
-from vizd.eventlog.window import PageLimits, Position
+from vizd.eventlog.window import ExcerptLimits, Position
 
 READERS = 30
 BLOCKS_PER_READER = 3
@@ -36,8 +36,8 @@ class ManyReadersTests(SynchronousTestCase):
         return [header.before for header in self.log._headers]
 
     def read(self, position: Position, stop: Position) -> Position:
-        """Read a page that has room for four windows."""
-        return now(self.log.read_page(position, stop, lambda _: True, PageLimits(memory_bytes=400))).position
+        """Read an excerpt that has room for four windows."""
+        return now(self.log.read_excerpt(position, stop, lambda _: True, ExcerptLimits(memory_bytes=400))).position
 
     def test_histories_that_take_turns_read_each_block_once(self) -> None:
         starts = self.fill(READERS * BLOCKS_PER_READER + 1)[::BLOCKS_PER_READER]
@@ -57,8 +57,8 @@ class ManyReadersTests(SynchronousTestCase):
             counts.append(len(self.queries))
         self.assertEqual(counts, [1 + MAX_KEPT_AHEAD, 1, 1, 1 + MAX_KEPT_AHEAD, 0])
 
-    def test_a_page_ends_when_its_blocks_have_many_facets_to_decode(self) -> None:
+    def test_an_excerpt_ends_when_its_blocks_have_many_facets_to_decode(self) -> None:
         starts = self.fill(10)
         # Each block counts 2, its windows 3, and its facets 3.
-        page = now(self.log.read_page(starts[0], self.log.tail, lambda _: True, PageLimits(scanned=16)))
-        self.assertEqual(page.position, starts[2])
+        excerpt = now(self.log.read_excerpt(starts[0], self.log.tail, lambda _: True, ExcerptLimits(scanned=16)))
+        self.assertEqual(excerpt.position, starts[2])

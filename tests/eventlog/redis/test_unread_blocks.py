@@ -200,7 +200,7 @@ class UnreadTests(Logs):
         windows, gaps = await self.history(log, with_events)
         self.assertEqual((late_windows[-200:], late_gaps), (windows[-200:], gaps))
 
-    async def test_a_page_converts_at_most_one_block(self) -> None:
+    async def test_an_excerpt_converts_at_most_one_block(self) -> None:
         url = self.redis().url
         await self.write_history(url)
         for event_filter in (Filter.of(nodes=[99]), Filter.of(["Wal.CorruptionTruncated"]), Filter.of(["Swim"])):
@@ -208,8 +208,8 @@ class UnreadTests(Logs):
             position = late.oldest
             unconverted = [count_unconverted(late)]
             while position != late.head:
-                page = await late.read_page(position, late.head, event_filter.may_match)
-                position = page.position
+                excerpt = await late.read_excerpt(position, late.head, event_filter.may_match)
+                position = excerpt.position
                 unconverted.append(count_unconverted(late))
             self.assertGreater(unconverted[0], 10)
             self.assertEqual(max(before - after for before, after in pairwise(unconverted)), 1)

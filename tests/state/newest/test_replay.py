@@ -57,14 +57,14 @@ class ReplayTests(SynchronousTestCase):
             for part in slice(middle), slice(middle, None):
                 for window in windows[part]:
                     expected.fold(window)
-                list(replay.replay_pages(replayed, list(batched(stored[part], 3))))
+                list(replay.replay_excerpts(replayed, list(batched(stored[part], 3))))
                 self.assertEqual(view_contents(replayed.view()), view_contents(expected.view()))
 
     def test_replaced_gauges_are_not_folded(self) -> None:
         fsyncs = [("Wal.Fsync", {"node": 1, "owner": shard}) for shard in (1, 2, 1)]
         windows = list(WindowWriter().windows([(50, 50, [(1, "message", fsyncs)])] * 10))
         projection = CountingProjection(MAX_AGE_MS)
-        list(replay.replay_pages(projection, [sealed(windows)]))
+        list(replay.replay_excerpts(projection, [sealed(windows)]))
         self.assertEqual((projection.folded_events, len(projection)), (2, 2))
 
     def test_a_replaced_gauge_still_counts_towards_the_bounds(self) -> None:
@@ -72,5 +72,5 @@ class ReplayTests(SynchronousTestCase):
         steps: list[Step] = [(0, 50, [(1, "message", fsyncs)]), (2 * MAX_AGE_MS, 50, [(1, "message", fsyncs[:1])])]
         windows = sealed(list(WindowWriter().windows(steps)))
         projection = Projection(MAX_AGE_MS, max_keys=2)
-        list(replay.replay_pages(projection, [windows]))
+        list(replay.replay_excerpts(projection, [windows]))
         self.assertEqual(projection.view().newest_missing_gauge_ms, windows[0].end_ms)

@@ -374,10 +374,10 @@ class LogTests(Case):
         self.assertGreater(log.tail.seq, 100, "most of it is sealed")
         position = START
         while position != log.head:
-            page = self.successResultOf(ensureDeferred(log.read_page(position, END, lambda _: True)))
-            for window in page.windows:
+            excerpt = self.successResultOf(ensureDeferred(log.read_excerpt(position, END, lambda _: True)))
+            for window in excerpt.windows:
                 fold(again, window)
-            position = page.position
+            position = excerpt.position
         self.assertEqual([*timeline_json(again, again.steps())], [*timeline_json(followed, followed.steps())])
         self.assertEqual([*again.coverage.describe_nodes()], [*followed.coverage.describe_nodes()])
 

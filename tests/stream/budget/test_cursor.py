@@ -140,7 +140,7 @@ class BehindTests(BudgetCursorCase):
             self.assertEqual(counted(heard), self.log.head.total_events - first)
             self.assertEqual(client.session.stats_fields()["lag_windows"], 0)
 
-    def test_further_clients_with_the_same_filter_need_no_pages_and_receive_the_same(self) -> None:
+    def test_further_clients_with_the_same_filter_need_no_excerpts_and_receive_the_same(self) -> None:
         self.sealing_log()
         position = self.text()
         for turn in range(250):
@@ -163,7 +163,7 @@ class BehindTests(BudgetCursorCase):
         for turn in range(150):
             self.window(*swims(1, turn))
             live.hear_all()
-            self.assertIsNone(behind.wants(), "it never needs a page")
+            self.assertIsNone(behind.wants(), "it never needs an excerpt")
         self.assertEqual(times(behind.hear_all()), list(range(1, 151)))
 
     def test_a_message_ends_at_the_window_that_fills_it(self) -> None:

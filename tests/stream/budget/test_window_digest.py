@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent, draft, followed, fsyncs, memory_log, window, window_event
 from tests.support.search import given
 from tests.support.stream.reference_filter import EVENTS, LIMITS, passes
-from vizd.eventlog.window import START, Page, Window
+from vizd.eventlog.window import START, Excerpt, Window
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
 from vizd.stream.budget.source import ConflationSource
@@ -104,8 +104,8 @@ class CatchUpTests(SynchronousTestCase):
         source = ConflationSource(log, FrameCache(log.epoch), state.view, state.are_newest)
         seen = window([*fsyncs(3, node=1), *fsyncs(4, node=2), alive])
         for node, count, transitions in ((1, 3, []), (2, 5, [alive[1]])):
-            by, page = Filter.of(nodes=[node]), Page(None, [seen], seen.position)
-            [first] = source.make_steps(START, page, by)
+            by, excerpt = Filter.of(nodes=[node]), Excerpt(None, [seen], seen.position)
+            [first] = source.make_steps(START, excerpt, by)
             self.assertEqual((sum(first.counts), first.transitions), (count, transitions))
-            self.assertIs(source.make_steps(START, page, by)[0], first)
+            self.assertIs(source.make_steps(START, excerpt, by)[0], first)
             self.assertIs(source.cached_step(START, by), first)

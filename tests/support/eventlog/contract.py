@@ -9,11 +9,17 @@ from tests.support.eventlog.drafts import PUBLISHER, draft, mark
 from tests.support.eventlog.state_machine import ALIVE, FSYNC, HEAT, Wanted
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.window import START, Gap, PageLimits, Position, Window
+from vizd.eventlog.window import START, ExcerptLimits, Gap, Position, Window
 from vizd.events.catalogue import KINDS
 
-SIZES = (PageLimits(), PageLimits(windows=1), PageLimits(windows=3), PageLimits(scanned=1), PageLimits(memory_bytes=1))
-"""Limits that divide the same range into pages in different ways."""
+SIZES = (
+    ExcerptLimits(),
+    ExcerptLimits(windows=1),
+    ExcerptLimits(windows=3),
+    ExcerptLimits(scanned=1),
+    ExcerptLimits(memory_bytes=1),
+)
+"""Limits that divide the same range into excerpts in different ways."""
 
 
 everything = Wanted(empty=True)
@@ -57,26 +63,26 @@ class LogContract:
         position: Position = START,
         stop: Position | None = None,
         wanted: Callable[[Any], bool] = everything,
-        limits: PageLimits = SIZES[0],
+        limits: ExcerptLimits = SIZES[0],
     ) -> tuple[list[Gap], list[Window]]:
-        """Read page after page up to ``stop``, by default the current head."""
+        """Read excerpt after excerpt up to ``stop``, by default the current head."""
         stop = stop or log.head
         gaps, windows = [], []
         while position.seq < stop.seq:
-            page = await log.read_page(position, stop, wanted, limits)
-            self.assertGreater(page.position.seq, position.seq, "a page must make progress")
-            gaps += [page.gap] if page.gap else []
-            windows += page.windows
-            position = page.position
+            excerpt = await log.read_excerpt(position, stop, wanted, limits)
+            self.assertGreater(excerpt.position.seq, position.seq, "an excerpt must make progress")
+            gaps += [excerpt.gap] if excerpt.gap else []
+            windows += excerpt.windows
+            position = excerpt.position
         return gaps, windows
 
     async def follow(self, log: ILog, position: Position = START) -> list[Window]:
-        """Read like a live client: pages up to the tail, then one window after the other."""
+        """Read like a live client: excerpts up to the tail, then one window after the other."""
         windows: list[Window] = []
         while position.seq < log.tail.seq:
-            page = await log.read_page(position, log.tail, everything)
-            windows += page.windows
-            position = page.position
+            excerpt = await log.read_excerpt(position, log.tail, everything)
+            windows += excerpt.windows
+            position = excerpt.position
         while (window := log.window_after(position)) is not None:
             windows.append(window)
             position = window.position
@@ -93,8 +99,8 @@ class LogContract:
         self.assertIsNone(log.window_after(START))
         self.assertEqual(log.position_before_ms(0), START)
         self.assertEqual((log.oldest_event_ms, log.newest_event_ms), (None, None))
-        page = await log.read_page(START, Position(10, 0, None), everything)
-        self.assertEqual((page.gap, list(page.windows), page.position), (None, [], START))
+        excerpt = await log.read_excerpt(START, Position(10, 0, None), everything)
+        self.assertEqual((excerpt.gap, list(excerpt.windows), excerpt.position), (None, [], START))
 
     async def test_windows_are_read_once_and_in_order(self) -> None:
         log = await self.make()
@@ -172,7 +178,7 @@ class LogContract:
         await self.append(log, draft(50))
         self.assertEqual(heard, [2])
 
-    async def test_the_page_limits_do_not_change_what_is_read(self) -> None:
+    async def test_the_excerpt_limits_do_not_change_what_is_read(self) -> None:
         log = await self.make()
         kinds = [KINDS.index(kind) for kind in (FSYNC, FSYNC, FSYNC, ALIVE, HEAT)]
         drafts = [draft(50 * number, number % 4, kind=kinds[number * number % 5]) for number in range(300)]
@@ -186,14 +192,14 @@ class LogContract:
                 self.assertEqual(gaps, [])
                 self.assertEqual([each for each in got if each[1] or wanted.empty], expected)
 
-    async def test_a_page_ends_with_the_window_that_reaches_a_limit(self) -> None:
+    async def test_an_excerpt_ends_with_the_window_that_reaches_a_limit(self) -> None:
         log = await self.make()
         await self.append(log, *[draft(50 * number, number % 2) for number in range(30)])
-        by_count = await log.read_page(START, log.head, with_events, PageLimits(windows=3))
+        by_count = await log.read_excerpt(START, log.head, with_events, ExcerptLimits(windows=3))
         self.assertEqual(([window.seq for window in by_count.windows], by_count.position.seq), ([2, 4, 6], 6))
-        by_scan = await log.read_page(START, log.head, with_events, PageLimits(scanned=3))
+        by_scan = await log.read_excerpt(START, log.head, with_events, ExcerptLimits(scanned=3))
         self.assertEqual(([window.seq for window in by_scan.windows], by_scan.position.seq), ([2], 3))
-        by_bytes = await log.read_page(START, log.head, everything, PageLimits(memory_bytes=1))
+        by_bytes = await log.read_excerpt(START, log.head, everything, ExcerptLimits(memory_bytes=1))
         self.assertEqual([window.seq for window in by_bytes.windows], [1])
 
     async def test_reading_stops_at_the_given_position(self) -> None:
@@ -203,8 +209,8 @@ class LogContract:
         behind_3, behind_7 = windows[2].position, windows[6].position
         gaps, windows = await self.read_all(log, behind_3, behind_7)
         self.assertEqual((gaps, [window.seq for window in windows]), ([], [4, 5, 6, 7]))
-        page = await log.read_page(behind_3, behind_3, everything)
-        self.assertEqual((list(page.windows), page.position), ([], behind_3))
+        excerpt = await log.read_excerpt(behind_3, behind_3, everything)
+        self.assertEqual((list(excerpt.windows), excerpt.position), ([], behind_3))
 
     async def test_the_oldest_windows_are_trimmed_by_age(self) -> None:
         log = await self.make(max_age_ms=10_000)

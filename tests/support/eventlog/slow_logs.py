@@ -8,7 +8,7 @@ from twisted.internet.defer import Deferred
 from tests.support.events.decoded import WindowEvent, draft, window_event
 from tests.support.stream.conversation import now
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import Page, Position, Window, WindowDraft
+from vizd.eventlog.window import Excerpt, Position, Window, WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.state.newest.view import View
 
@@ -23,11 +23,11 @@ class SlowLog(MemoryLog):
         self.reads = 0
         self.wait: Deferred[None] | None = None
 
-    async def read_page(self, *arguments: Any) -> Page:
+    async def read_excerpt(self, *arguments: Any) -> Excerpt:
         self.reads += 1
         if self.wait is not None:
             await self.wait
-        return await super().read_page(*arguments)
+        return await super().read_excerpt(*arguments)
 
 
 HOUR_MS = 3_600_000
@@ -66,11 +66,11 @@ class FoldedLog(MemoryLog):
             length_ms = each.end_ms - each.start_ms
             self.append(WindowDraft(each.start_ms, length_ms, each.facets, each.fragments, each.marks))
 
-    async def read_page(self, *arguments: Any) -> Page:
+    async def read_excerpt(self, *arguments: Any) -> Excerpt:
         self.reads += 1
         if self.wait is not None:
             await self.wait
-        return await super().read_page(*arguments)
+        return await super().read_excerpt(*arguments)
 
     def folded(self, position: Position) -> View:
         """Return the state after ``position``, folded from the first window on."""

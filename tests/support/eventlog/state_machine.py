@@ -13,7 +13,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from tests.support.eventlog.drafts import mark
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import START, Gap, PageLimits, Position, Window, WindowDraft
+from vizd.eventlog.window import START, ExcerptLimits, Gap, Position, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
 
@@ -32,7 +32,9 @@ EVENTS = st.lists(
 )
 SEQS = st.integers(1, 1_000) | st.integers(2**64 - 2, 2**64 + 1)
 """The seqs of marks. A node may send any number, and a log has to store the result."""
-LIMITS = st.builds(PageLimits, windows=st.integers(1, 5), scanned=st.integers(1, 8), memory_bytes=st.integers(1, 9_000))
+LIMITS = st.builds(
+    ExcerptLimits, windows=st.integers(1, 5), scanned=st.integers(1, 8), memory_bytes=st.integers(1, 9_000)
+)
 
 
 @dataclass(frozen=True)
@@ -157,9 +159,9 @@ class LogMachine(RuleBasedStateMachine):
         kept: list[Window] = []
         position = self.log.oldest
         while position.seq < self.log.tail.seq:
-            page = now(self.log.read_page(position, self.log.tail, Wanted(empty=True)))
-            kept += page.windows
-            position = page.position
+            excerpt = now(self.log.read_excerpt(position, self.log.tail, Wanted(empty=True)))
+            kept += excerpt.windows
+            position = excerpt.position
         while (window := self.log.window_after(position)) is not None:
             kept.append(window)
             position = window.position
@@ -201,19 +203,19 @@ class LogMachine(RuleBasedStateMachine):
 
     @precondition(lambda self: self.model)
     @rule(data=st.data(), limits=LIMITS, wanted=WANTED)
-    def read_from_anywhere_to_anywhere(self, data: st.DataObject, limits: PageLimits, wanted: Wanted) -> None:
+    def read_from_anywhere_to_anywhere(self, data: st.DataObject, limits: ExcerptLimits, wanted: Wanted) -> None:
         begin = data.draw(st.integers(0, len(self.model)))
         stop = data.draw(st.integers(begin, len(self.model)))
         position = self.position(begin)
         gaps: list[Gap] = []
         windows: list[Window] = []
         while position.seq < stop:
-            page = now(self.log.read_page(position, self.position(stop), wanted, limits))
-            assert len(page.windows) <= limits.windows
-            assert page.position.seq > position.seq
-            gaps += [page.gap] if page.gap else []
-            windows += page.windows
-            position = page.position
+            excerpt = now(self.log.read_excerpt(position, self.position(stop), wanted, limits))
+            assert len(excerpt.windows) <= limits.windows
+            assert excerpt.position.seq > position.seq
+            gaps += [excerpt.gap] if excerpt.gap else []
+            windows += excerpt.windows
+            position = excerpt.position
         assert position == self.position(max(begin, stop))
         first = min(max(begin, self.trimmed), stop)
         if begin < first:

@@ -13,8 +13,8 @@ from tests.support.events.decoded import WindowEvent, window_event
 from vizd.diagnosis.findings.rules import RULES
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.excerpts import SealedWindow, UnpackedCache
 from vizd.eventlog.marks import PublisherId, PublisherMark
-from vizd.eventlog.pages import SealedWindow, UnpackedCache
 from vizd.eventlog.window import START, Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, Kind
 from vizd.events.facet import Facet

@@ -195,10 +195,10 @@ class SimulatedDaemon:
 
     def window(self, position: Position) -> Window:
         """Return the window before ``position``, read from the log."""
-        reading = self.log.read_page(Position(position.seq - 1, 0, None), position, lambda summary: True)
+        reading = self.log.read_excerpt(Position(position.seq - 1, 0, None), position, lambda summary: True)
         try:
             reading.send(None)
-        except StopIteration as done:  # A log in memory returns the page without waiting.
+        except StopIteration as done:  # A log in memory returns the excerpt without waiting.
             (window,) = done.value.windows
             return window
         raise AssertionError("the log has not answered")

@@ -8,7 +8,7 @@ import msgpack
 
 from tests.support.events.decoded import draft, fsyncs
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import Page, Position
+from vizd.eventlog.window import Excerpt, Position
 from vizd.messages.websocket import Connected
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
@@ -19,7 +19,7 @@ from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.groups import ClientGroups
-from vizd.stream.history import PageRequest
+from vizd.stream.history import ExcerptRequest
 from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.session import Session
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
@@ -92,16 +92,16 @@ class Conversation:
         frame = self.session.pull(self.now_ms)
         return None if frame is None else self._loads(frame.payload)
 
-    def wants(self) -> PageRequest | ViewRequest | ScanStep | None:
+    def wants(self) -> ExcerptRequest | ViewRequest | ScanStep | None:
         """Return what one of the cursors needs: the live one, if it needs something."""
         return next((wanted for each in self.session.cursors if (wanted := each.next_request())), None)
 
     def feed(self) -> bool:
-        """Give each cursor what it needs, such as a page or a state; return whether any of them needed something."""
+        """Give each cursor what it needs, such as an excerpt or a state; return whether any needed something."""
         wishes = [wanted for each in self.session.cursors if (wanted := each.next_request())]
         for wanted in wishes:
             match wanted:
-                case PageRequest():
+                case ExcerptRequest():
                     self.session.complete_request(wanted, self.read(wanted))
                 case ViewRequest():
                     self.session.complete_request(wanted, self.state_at(wanted.position))
@@ -115,16 +115,16 @@ class Conversation:
             return None
         projection = Projection(3_600_000)
         while projection.position.seq < position.seq:
-            for window in now(self.log.read_page(projection.position, position, lambda _: True)).windows:
+            for window in now(self.log.read_excerpt(projection.position, position, lambda _: True)).windows:
                 projection.fold(window)
         return projection.view()
 
-    def read(self, wanted: PageRequest) -> Page:
-        page: Page = now(self.log.read_page(wanted.position, wanted.stop, wanted.wanted, wanted.limits))
-        return page
+    def read(self, wanted: ExcerptRequest) -> Excerpt:
+        excerpt: Excerpt = now(self.log.read_excerpt(wanted.position, wanted.stop, wanted.wanted, wanted.limits))
+        return excerpt
 
     def hear_all(self) -> list[dict[str, Any]]:
-        """Return all messages that are available now, also those that need pages."""
+        """Return all messages that are available now, also those that need excerpts."""
         heard = []
         while True:
             message = self.hear()

@@ -13,7 +13,7 @@ from tests.support.eventlog.slow_logs import SlowLog
 from tests.support.events.decoded import draft, fsyncs, window_event
 from tests.support.web.memory_http import Answer, Browser, step
 from tests.support.web.parts import some_parts
-from vizd.eventlog.window import PageLimits
+from vizd.eventlog.window import ExcerptLimits
 from vizd.web import read_slots
 from vizd.web.admission import Admission
 from vizd.web.endpoints.history import HistoryEndpoint
@@ -357,4 +357,4 @@ class HistoryEndpointTests(SynchronousTestCase):
         self.assertEqual(json.loads(body)["total_events"], 2)
 
 
-assert PageLimits().windows < 600, "the tests above need several pages"
+assert ExcerptLimits().windows < 600, "the tests above need several pages"

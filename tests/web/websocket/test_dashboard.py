@@ -14,9 +14,9 @@ from tests.support.web.fake_sockets import WALL_MS, FakeSocketClient, FakeSocket
 from tests.support.web.memory_http import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import PageLimits, Position
+from vizd.eventlog.window import ExcerptLimits, Position
 from vizd.schema.examples import CLIENT_EXAMPLES
-from vizd.stream import groups, head_reader, page_reader
+from vizd.stream import excerpt_reader, groups, head_reader
 from vizd.stream.budget import catch_up
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
@@ -158,7 +158,7 @@ class ReconnectTests(SynchronousTestCase):
     """Many clients with a budget resume at the same time, as after a restart of the daemon."""
 
     def setUp(self) -> None:
-        self.patch(catch_up, "PAGE_LIMITS", PageLimits(windows=4))
+        self.patch(catch_up, "EXCERPT_LIMITS", ExcerptLimits(windows=4))
         self.server = server = FakeSocketServer()
         position = position_to_text(server.log.epoch, server.log.head)
         for _ in range(200):
@@ -228,7 +228,7 @@ class FullSocketTests(SynchronousTestCase):
         peer.tell(type="pause")
         for _ in range(40):
             server.append(250)
-        self.patch(page_reader, "CATCH_UP_BYTES", {"json": 300_000})
+        self.patch(excerpt_reader, "CATCH_UP_BYTES", {"json": 300_000})
         peer.tell(type="resume", catch_up=True)
         self.assertEqual(peer.numbers(), [], "nothing is read in the iteration of the request")
         numbers: list[int] = []
@@ -313,11 +313,11 @@ class FullSocketTests(SynchronousTestCase):
             server.append(20)
         log = server.log
         reads: list[int] = []
-        read = log.read_page
-        self.patch(log, "read_page", lambda position, *rest: reads.append(position.seq) or read(position, *rest))
-        # The clock of the CPU: two pages use up a slice.
+        read = log.read_excerpt
+        self.patch(log, "read_excerpt", lambda position, *rest: reads.append(position.seq) or read(position, *rest))
+        # The clock of the CPU: two excerpts use up a slice.
         self.patch(server.turns, "_thread_time", lambda: len(reads) * 0.6 * SLICE_S)
-        # Each filter matches all events but is different, so that no client can use the pages of another.
+        # Each filter matches all events but is different, so that no client can use the excerpts of another.
         readers = [FakeSocketClient(server, by=Filter.of(nodes=[1, 100 + each]), position=begins) for each in range(20)]
         live = FakeSocketClient(server)
         live.heard()
@@ -331,14 +331,16 @@ class FullSocketTests(SynchronousTestCase):
         for reader in readers:
             self.assertEqual(reader.numbers(), list(range(10_001)))
 
-    def test_clients_with_the_same_request_share_the_pages_that_were_read(self) -> None:
+    def test_clients_with_the_same_request_share_the_excerpts_that_were_read(self) -> None:
         server = FakeSocketServer()
         begins = FakeSocketClient(server).heard()[0]["position"]
         for _ in range(500):
             server.append(20)
         reads: list[int] = []
-        read = server.log.read_page
-        self.patch(server.log, "read_page", lambda position, *rest: reads.append(position.seq) or read(position, *rest))
+        read = server.log.read_excerpt
+        self.patch(
+            server.log, "read_excerpt", lambda position, *rest: reads.append(position.seq) or read(position, *rest)
+        )
         readers = [FakeSocketClient(server, position=begins) for _ in range(20)]
         server.clock.advance(0)
         for reader in readers:
@@ -453,7 +455,7 @@ class HistoryTests(SynchronousTestCase):
             server.append()
         return server
 
-    def test_a_history_is_read_page_by_page_and_ends_with_history_end(self) -> None:
+    def test_a_history_is_read_excerpt_by_excerpt_and_ends_with_history_end(self) -> None:
         log = SlowLog()
         server = self.fill(log)
         peer = FakeSocketClient(server)
@@ -540,7 +542,7 @@ class HistoryTests(SynchronousTestCase):
         server.clock.advance(1)
         self.assertEqual([each["type"] for each in peer.heard()], ["batch", "batch", "history_end"])
 
-    def test_a_page_of_a_cancelled_history_does_not_affect_the_live_stream(self) -> None:
+    def test_an_excerpt_of_a_cancelled_history_does_not_affect_the_live_stream(self) -> None:
         log = SlowLog()
         server = self.fill(log, 10)
         peer, other = FakeSocketClient(server), FakeSocketClient(server)
@@ -557,7 +559,7 @@ class HistoryTests(SynchronousTestCase):
         for each in (peer, other):
             self.assertEqual(each.numbers(), [10, 11, 12])
 
-    def test_a_page_of_a_cancelled_history_is_not_used_for_the_next_history(self) -> None:
+    def test_an_excerpt_of_a_cancelled_history_is_not_used_for_the_next_history(self) -> None:
         log = SlowLog()
         server = self.fill(log, 10)
         peer = FakeSocketClient(server)

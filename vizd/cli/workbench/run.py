@@ -25,7 +25,7 @@ from vizd.diagnosis.availability.unrecorded import unrecorded_times
 from vizd.diagnosis.engines.lanes import Lanes
 from vizd.diagnosis.runs.processes import RECONNECTING_MS, Crash, Processes
 from vizd.diagnosis.verdicts.status import ShardStatus
-from vizd.eventlog.window import PageLimits, Window
+from vizd.eventlog.window import ExcerptLimits, Window
 from vizd.incident_file.chunks import PackedChunk
 from vizd.incident_file.export import download, export
 from vizd.messages.storage import Mark, Span
@@ -140,11 +140,13 @@ class Run:
         stop = end_of_range(log, self.to_ms)
         with progress_bar(not only_gaps) as update_bar:
             while position.seq < stop.seq:
-                page = await log.read_page(position, stop, wanted=lambda _: not only_gaps)
-                position = page.position
-                if page.gap:
-                    self._found_gaps.append(Gap("corrupt", page.gap.from_ms, page.gap.to_ms, events=page.gap.events))
-                for window in page.windows:
+                excerpt = await log.read_excerpt(position, stop, wanted=lambda _: not only_gaps)
+                position = excerpt.position
+                if excerpt.gap:
+                    self._found_gaps.append(
+                        Gap("corrupt", excerpt.gap.from_ms, excerpt.gap.to_ms, events=excerpt.gap.events)
+                    )
+                for window in excerpt.windows:
                     yield window
                 update_bar(position.end_ms or 0, self.first_ms, self.last_ms)
                 await asyncio.sleep(0)  # Lets Ctrl-C cancel the task.
@@ -190,7 +192,7 @@ class Run:
         log = self.loaded.log
         processes = Processes(self.first_ms, self.last_ms)
         stop = log.position_before_ms(self.last_ms + RECONNECTING_MS)
-        for window in log.windows(log.position_before_ms(self.first_ms), stop, PageLimits(needs_events=False)):
+        for window in log.windows(log.position_before_ms(self.first_ms), stop, ExcerptLimits(needs_events=False)):
             processes.add_marks(window.start_ms, window.end_ms, window.marks)
         for _ in processes.read_statuses(self.loaded.folds.cluster.history):
             pass

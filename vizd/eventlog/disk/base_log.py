@@ -17,10 +17,10 @@ from vizd.eventlog.disk.reader import READ_AHEAD_BLOCKS, BlockCache, BlockReques
 from vizd.eventlog.disk.restored_history import RestoredHistory
 from vizd.eventlog.disk.rows import Damaged, EventsColumn
 from vizd.eventlog.disk.store import Store
+from vizd.eventlog.excerpts import ExcerptBuilder
 from vizd.eventlog.keyframe import BEGINNING, Keyframe
-from vizd.eventlog.pages import PageBuilder
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import Gap, Page, PageLimits, Position, WindowContents
+from vizd.eventlog.window import Excerpt, ExcerptLimits, Gap, Position, WindowContents
 
 __all__ = ["BaseDiskLog", "StoredKeyframe"]
 
@@ -99,46 +99,46 @@ class BaseDiskLog(BaseLog):
                 return Keyframe.from_packed(keyframe.position, packed)
         return self._first_keyframe(position)
 
-    async def read_page(
+    async def read_excerpt(
         self,
         position: Position,
         stop: Position,
         wanted: Callable[[WindowContents], bool],
-        limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
-    ) -> Page:
+        limits: ExcerptLimits = ExcerptLimits(),  # noqa: B008 -- frozen
+    ) -> Excerpt:
         gap, start = self._skip_trimmed(position, stop)
         stop_seq = min(stop.seq, self.head.seq)
-        page = PageBuilder(start, stop_seq, wanted, limits)
-        damaged = await self._fill_page(page)
+        excerpt = ExcerptBuilder(start, stop_seq, wanted, limits)
+        damaged = await self._fill_excerpt(excerpt)
 
-        # A gap can only be at the start of a page. So a page that has advanced ends before a damaged block.
-        has_advanced = gap is not None or page.position.seq > start.seq
+        # A gap can only be at the start of an excerpt. So an excerpt that has advanced ends before a damaged block.
+        has_advanced = gap is not None or excerpt.position.seq > start.seq
         if has_advanced or start.seq >= stop_seq:
-            return Page(gap, page.windows, page.position)
+            return Excerpt(gap, excerpt.windows, excerpt.position)
         if damaged is None:
             # The windows were trimmed during the read. The next attempt reports that.
-            return await self.read_page(position, stop, wanted, limits)
+            return await self.read_excerpt(position, stop, wanted, limits)
         gap_end = min(damaged.after, stop, key=attrgetter("seq"))
         gap = Gap.between(position, gap_end, self._next_start_ms(gap_end), "corrupt")
-        return Page(gap, [], gap_end)
+        return Excerpt(gap, [], gap_end)
 
-    async def _fill_page(self, page: PageBuilder) -> BlockHeader | None:
-        """Fill ``page`` until it is full, its range ends, or the next block is trimmed or damaged.
+    async def _fill_excerpt(self, excerpt: ExcerptBuilder) -> BlockHeader | None:
+        """Fill ``excerpt`` until it is full, its range ends, or the next block is trimmed or damaged.
 
         :returns: that block, if it is damaged.
         """
-        while page.has_more and page.position.seq < self.tail.seq:
-            if page.position.seq < self.oldest.seq:
+        while excerpt.has_more and excerpt.position.seq < self.tail.seq:
+            if excerpt.position.seq < self.oldest.seq:
                 return None
-            index = self._block_index(page.position.seq + 1)
+            index = self._block_index(excerpt.position.seq + 1)
             header = self._headers[index]
             if isinstance(header, LostBlocks):
                 return header
-            if not page.enter_block(header):
+            if not excerpt.enter_block(header):
                 continue
-            following = self._wanted_after(index, page)
+            following = self._wanted_after(index, excerpt)
             try:
-                block = await self._block_cache.read_block(header, _needed_column(header, page), following)
+                block = await self._block_cache.read_block(header, _needed_column(header, excerpt), following)
             except Damaged as why:
                 _logger.error("history is damaged: {why}", why=why)
                 return header
@@ -146,16 +146,16 @@ class BaseDiskLog(BaseLog):
                 # A row that is missing although it was not trimmed counts as damaged.
                 is_trimmed = header.before.seq < self.oldest.seq
                 return None if is_trimmed else header
-            page.add_block(block, block.events, self._block_cache.unpacker)
-            page.count_stored_facets(header)
-        page.add_plain_windows(self._plain, self.tail)
+            excerpt.add_block(block, block.events, self._block_cache.unpacker)
+            excerpt.count_stored_facets(header)
+        excerpt.add_plain_windows(self._plain, self.tail)
         return None
 
-    def _wanted_after(self, index: int, page: PageBuilder) -> Iterator[BlockRequest]:
-        """Yield the blocks soon after the one with this index that the reader of ``page`` wants."""
+    def _wanted_after(self, index: int, excerpt: ExcerptBuilder) -> Iterator[BlockRequest]:
+        """Yield the blocks soon after the one with this index that the reader of ``excerpt`` wants."""
         for header in self._headers[index + 1 : index + 1 + READ_AHEAD_BLOCKS]:
-            if not isinstance(header, LostBlocks) and page.wants_block(header):
-                yield header, _needed_column(header, page)
+            if not isinstance(header, LostBlocks) and excerpt.wants_block(header):
+                yield header, _needed_column(header, excerpt)
 
     def _next_start_ms(self, position: Position) -> int | None:
         """Return the start of the window after ``position``.
@@ -187,9 +187,9 @@ def _group_into_segments(contents: Contents) -> list[Segment]:
     return segments
 
 
-def _needed_column(header: BlockHeader, page: PageBuilder) -> EventsColumn:
-    """Return the smallest column of a block that has all events that the reader of ``page`` wants."""
+def _needed_column(header: BlockHeader, excerpt: ExcerptBuilder) -> EventsColumn:
+    """Return the smallest column of a block that has all events that the reader of ``excerpt`` wants."""
     has_rare_events = header.everything.types != header.common.types
-    if has_rare_events and not page.wants_common(header):
+    if has_rare_events and not excerpt.wants_common(header):
         return "rare"
     return "whole"

@@ -19,8 +19,8 @@ from vizd.eventlog.disk.errors import SQLITE_ERRORS
 from vizd.eventlog.disk.rows import Damaged, EventsColumn, NeedsAllEvents, check_and_decode, decode_block, decode_kinds
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.worker_thread import IWorkerThread
+from vizd.eventlog.excerpts import UnpackedCache
 from vizd.eventlog.keyframe import STATE
-from vizd.eventlog.pages import UnpackedCache
 
 __all__ = ["READER_THREADS", "READ_AHEAD_BLOCKS", "BlockCache", "BlockRequest", "Reader"]
 

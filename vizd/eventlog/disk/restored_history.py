@@ -12,7 +12,7 @@ from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.disk.contents import LostBlocks
 from vizd.eventlog.disk.reader import Reader
 from vizd.eventlog.disk.rows import Damaged
-from vizd.eventlog.pages import SealedWindow, UnpackedCache
+from vizd.eventlog.excerpts import SealedWindow, UnpackedCache
 from vizd.eventlog.window import Position, Window
 from vizd.eventlog.zstd import decompress
 

@@ -10,14 +10,14 @@ from twisted.logger import Logger
 
 from vizd.eventlog.redis.connection import RedisConnection, RedisRefusal
 from vizd.eventlog.redis.keyframes import prune_keyframes, read_stream_start
-from vizd.eventlog.redis.reader import PAGE_ENTRIES
+from vizd.eventlog.redis.reader import EXCERPT_ENTRIES
 from vizd.eventlog.redis.scripts import DROP_KEYFRAMES, FOLDS, KEYFRAMES, LOG, STREAM, TRIM, TRIM_BYTES
 
 __all__ = ["make_room_for_keyframe", "make_room_for_window"]
 
 _logger = Logger("vizd.stream_writer")
 
-MIN_WINDOWS = 2 * PAGE_ENTRIES
+MIN_WINDOWS = 2 * EXCERPT_ENTRIES
 """Windows that always stay in the stream: twice as many as daemons read at once."""
 ALLOCATOR_FACTOR = 1.25
 """The allocator of Redis rounds the size of a value up by at most a quarter."""

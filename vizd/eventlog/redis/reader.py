@@ -19,8 +19,8 @@ from vizd.eventlog.stall_detector import STALLED_AFTER_S
 from vizd.eventlog.window import START, Position
 
 __all__ = [
+    "EXCERPT_ENTRIES",
     "FIRST_ID",
-    "PAGE_ENTRIES",
     "LogReplaced",
     "ReadPoint",
     "ReadResult",
@@ -35,7 +35,7 @@ __all__ = [
 
 _logger = Logger("vizd.log")
 
-PAGE_ENTRIES = 120
+EXCERPT_ENTRIES = 120
 """The most entries of one read. It is above the number of daemons, so that dashboards receive the windows of one tick
 as one batch. More would block the reactor for longer: a large entry takes a millisecond.
 """
@@ -158,18 +158,18 @@ class StreamReader:
         return end.seq
 
     async def read_next_entries(self, connection: RedisConnection) -> ReadResult:
-        """Read up to ``PAGE_ENTRIES`` entries, and pass them on.
+        """Read up to ``EXCERPT_ENTRIES`` entries, and pass them on.
 
         :raises RedisError: Redis does not answer, or is not the primary any more.
         """
         sent_s = self._monotonic()
-        page = await read_entries(connection, self._point.entry_id)
-        if page:
+        excerpt = await read_entries(connection, self._point.entry_id)
+        if excerpt:
             await self.sentinel.confirm_primary(connection)
-        for entry_id, entry in page:
+        for entry_id, entry in excerpt:
             self._process_entry(entry_id, entry)
         is_late = self._monotonic() - self.read_until_s > self._pace_s + STALLED_AFTER_S
-        is_at_end = len(page) < PAGE_ENTRIES
+        is_at_end = len(excerpt) < EXCERPT_ENTRIES
         if is_at_end:
             self.read_until_s = sent_s
         return ReadResult(is_at_end, is_late)
@@ -227,8 +227,8 @@ async def check_position(
 
 
 async def read_entries(connection: RedisConnection, after_id: str) -> list[tuple[str, bytes]]:
-    """Return up to ``PAGE_ENTRIES`` entries after the one with this id, each with its own id."""
-    answer = await connection.call("XREAD", "COUNT", PAGE_ENTRIES, "STREAMS", STREAM, after_id)
+    """Return up to ``EXCERPT_ENTRIES`` entries after the one with this id, each with its own id."""
+    answer = await connection.call("XREAD", "COUNT", EXCERPT_ENTRIES, "STREAMS", STREAM, after_id)
     if not answer:
         return []
     [[_stream, entries]] = answer

@@ -136,10 +136,10 @@ async def _read_history(
     """Add all windows before ``stop`` to ``history`` and ``trim_points``. Return the point after them."""
     point = ReadPoint()
     while history.end_position.seq < stop.seq:
-        page = await read_entries(connection, point.entry_id)
-        if not page:
+        excerpt = await read_entries(connection, point.entry_id)
+        if not excerpt:
             break
-        for entry_id, entry in page:
+        for entry_id, entry in excerpt:
             point.advance(entry_id, entry)
             try:
                 stored = StoredEntry.parse(entry)

@@ -14,7 +14,7 @@ from vizd.state.newest.entries import ENTRY_OVERHEAD_BYTES
 from vizd.state.newest.keys import GAUGES_KEYED_BY_FACET
 from vizd.state.newest.projection import Projection
 
-__all__ = ["replay_pages"]
+__all__ = ["replay_excerpts"]
 
 STEP_BYTES = 64 * 1024
 """A step folds windows of this size. That takes about 2 ms if all events are kept and have different keys."""
@@ -22,15 +22,15 @@ WRITTEN_GAUGES = 1_000
 """The entries are written after this many kept gauges. None of them is replaced, so waiting would save nothing."""
 
 
-def replay_pages(projection: Projection, pages: Sequence[Sequence[Window]]) -> Iterator[None]:
-    """Bring ``projection`` to the state that ``fold`` of each window gives. A step handles at most one page.
+def replay_excerpts(projection: Projection, excerpts: Sequence[Sequence[Window]]) -> Iterator[None]:
+    """Bring ``projection`` to the state that ``fold`` of each window gives. A step handles at most one excerpt.
 
     The projection must not be read before the iterator ends.
     """
     replaced: set[Facet] = set()
     kept: dict[Window, list[int]] = {}
-    for page in reversed(pages):
-        for window in reversed(page):
+    for excerpt in reversed(excerpts):
+        for window in reversed(excerpt):
             kept[window] = _unreplaced_indexes(window, replaced)
         yield
 
@@ -41,15 +41,15 @@ def replay_pages(projection: Projection, pages: Sequence[Sequence[Window]]) -> I
     needs_all_events = projection.may_exceed_bounds(max_keys, max_bytes)
 
     unwritten_gauges = 0
-    for page in pages:
+    for excerpt in excerpts:
         step_bytes = 0
-        for window in page:
+        for window in excerpt:
             if step_bytes >= STEP_BYTES:
                 step_bytes = 0
                 yield
             step_bytes += window.memory_bytes
             if needs_all_events:
-                # A copy, because the window would keep its decompressed events until all pages are folded.
+                # A copy, because the window would keep its decompressed events until all excerpts are folded.
                 projection.fold(_with_events(window, range(len(window.facets))))
                 continue
             reduced = _with_events(window, kept[window])

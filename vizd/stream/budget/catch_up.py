@@ -1,25 +1,25 @@
 """Brings a client with a budget from its position to the head of the log.
 
-It advances in steps, each over a few windows. A step comes from memory, from another client that has made it, or from a
-page of the log. ``CatchUpReader`` joins the steps into batches.
+It advances in steps, each over a few windows. A step comes from memory, from another client that has made it, or from
+an excerpt of the log. ``CatchUpReader`` joins the steps into batches.
 """
 
-from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
+from vizd.eventlog.window import END, Excerpt, ExcerptLimits, Gap, Position
 from vizd.stream.budget.catch_up_reader import CatchUpReader
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.encoding import IEncoder
+from vizd.stream.excerpt_reader import CATCH_UP_WINDOWS
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
 from vizd.stream.gaps import Skip, SkipReason, skipped_gap
-from vizd.stream.history import PageRequest
-from vizd.stream.page_reader import CATCH_UP_WINDOWS
+from vizd.stream.history import ExcerptRequest
 
 __all__ = ["CatchUp"]
 
-PAGE_LIMITS = PageLimits(windows=CATCH_UP_WINDOWS, memory_bytes=384 << 10)
-"""The limits of a page behind the head. They do not depend on the encoding, since only its transitions are sent."""
+EXCERPT_LIMITS = ExcerptLimits(windows=CATCH_UP_WINDOWS, memory_bytes=384 << 10)
+"""The limits of an excerpt behind the head. They do not depend on the encoding, since only its transitions are sent."""
 
 
 class CatchUp:
@@ -88,28 +88,28 @@ class CatchUp:
         """The position up to which the client has received the counts of all events."""
         return self._reader.unreported_since or self.position
 
-    # Pages.
+    # Excerpts.
 
     @property
-    def _needs_page(self) -> bool:
+    def _needs_excerpt(self) -> bool:
         """Whether the next windows have to be read from the log, because no step over them is at hand."""
         if self._reader.steps:
             return False
         return not self._source.has_steps_at_hand(self.position, self.filter)
 
-    def next_request(self) -> PageRequest | None:
-        """Return the request for the next page; ``None``: it needs none."""
-        if not self._needs_page:
+    def next_request(self) -> ExcerptRequest | None:
+        """Return the request for the next excerpt; ``None``: it needs none."""
+        if not self._needs_excerpt:
             return None
-        return PageRequest(self.position, stop=END, wanted=self.filter.may_match, limits=PAGE_LIMITS)
+        return ExcerptRequest(self.position, stop=END, wanted=self.filter.may_match, limits=EXCERPT_LIMITS)
 
-    def add_page(self, page: Page) -> None:
-        """Add the requested page."""
-        if page.gap is None:
-            self._reader.steps += self._source.make_steps(self.position, page, self.filter)
-        elif page.gap.reason == "corrupt":
+    def add_excerpt(self, excerpt: Excerpt) -> None:
+        """Add the requested excerpt."""
+        if excerpt.gap is None:
+            self._reader.steps += self._source.make_steps(self.position, excerpt, self.filter)
+        elif excerpt.gap.reason == "corrupt":
             # ``required_skip`` sees by itself that windows were trimmed, but not damage.
-            self._after_damage = page.position
+            self._after_damage = excerpt.position
 
     # Batches.
 
@@ -125,19 +125,19 @@ class CatchUp:
 
     def is_due(self) -> bool:
         """Return whether it can skip or advance without a read."""
-        return self.required_skip() is not None or not self._needs_page
+        return self.required_skip() is not None or not self._needs_excerpt
 
     def pull(self, now_ms: float) -> Frame | None:
         """Advance over the next steps. Return their transitions or, at the head, the counts if they fit the budget.
 
         Call this only if there is no ``required_skip``.
         """
-        if self._needs_page:
+        if self._needs_excerpt:
             return None
         reader = self._reader
         if not reader.steps:
-            # With the limit of a page, this takes no longer than a read.
-            reader.steps += self._source.steps_at_hand(self.position, self.filter, max_cached=PAGE_LIMITS.scanned)
+            # With the limit of an excerpt, this takes no longer than a read.
+            reader.steps += self._source.steps_at_hand(self.position, self.filter, max_cached=EXCERPT_LIMITS.scanned)
         self.position, frame = reader.read_message(self.position)
         if frame is None and self.position.seq >= self._log.head.seq:
             frame = reader.pull_counts(self.position, self._budget.max_frame_bytes(now_ms))

@@ -21,7 +21,7 @@ from typing import Any
 from zope.interface import implementer
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Gap, Page, Position
+from vizd.eventlog.window import Excerpt, Gap, Position
 from vizd.stream.budget.budget_reader import BudgetReader
 from vizd.stream.budget.catch_up import CatchUp
 from vizd.stream.budget.client_budget import ClientBudget
@@ -34,7 +34,7 @@ from vizd.stream.encoding import IEncoder
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, make_gap_message
 from vizd.stream.gaps import SkipReason, restart_gap
-from vizd.stream.history import PageRequest
+from vizd.stream.history import ExcerptRequest
 from vizd.stream.interfaces import ICursor, StreamStart, TooFarBehind
 from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import ScanStep, StateRequest
@@ -229,17 +229,17 @@ class BudgetCursor:
 
     # Reads that the owner does for the cursor.
 
-    def next_request(self) -> PageRequest | ScanStep | None:
+    def next_request(self) -> ExcerptRequest | ScanStep | None:
         return self._mode.next_request()
 
     def is_blocked(self) -> bool:
         return not isinstance(self._mode, JoinedStream) and self._mode.next_request() is not None
 
-    def add_page(self, page: Page) -> None:
-        self._catch_up.add_page(page)
+    def add_excerpt(self, excerpt: Excerpt) -> None:
+        self._catch_up.add_excerpt(excerpt)
 
-    def use_cached_page(self) -> bool:
-        """Return ``False``: these clients share ``CatchUpStep`` objects, and request a page only if there are none."""
+    def use_cached_excerpt(self) -> bool:
+        """Return ``False``: these clients share each ``CatchUpStep``, and request an excerpt only without one."""
         return False
 
     def skip_state(self) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from vizd.eventlog.interfaces import ILog, as_stalling
-from vizd.eventlog.window import Page, Position, Window
+from vizd.eventlog.window import Excerpt, Position, Window
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet
 from vizd.state.newest.keys import Keys
@@ -126,10 +126,10 @@ class ConflationSource:
         return self._steps.get(key) or self._live_steps.get(key)
 
     def has_steps_at_hand(self, start: Position, event_filter: Filter) -> bool:
-        """Return whether a reader at ``start`` can continue with ``steps_at_hand``, and needs no page."""
+        """Return whether a reader at ``start`` can continue with ``steps_at_hand``, and needs no excerpt."""
         if self._is_near_head(start):
             return True
-        # If the live steps were dropped meanwhile, a crowd could need new pages faster than it is given them.
+        # If the live steps were dropped meanwhile, a crowd could need new excerpts faster than it is given them.
         self._keep_longer_until_seq = self.log.head.seq + _BEHIND_WINDOWS
         return self.cached_step(start, event_filter) is not None
 
@@ -141,8 +141,8 @@ class ConflationSource:
             while window := self.log.window_after(position):
                 windows.append(window)
                 position = window.position
-            page = Page(gap=None, windows=windows, position=position)
-            return self.make_steps(start, page, event_filter)
+            excerpt = Excerpt(gap=None, windows=windows, position=position)
+            return self.make_steps(start, excerpt, event_filter)
 
         steps: list[CatchUpStep] = []
         while len(steps) < max_cached:
@@ -161,7 +161,7 @@ class ConflationSource:
         """Keep the step over a window that a stream has read.
 
         The log grows while a new client receives its state. With these steps, the client catches up without reading
-        pages, for which an overloaded daemon has little time.
+        excerpts, for which an overloaded daemon has little time.
         """
         if digest is None:
             step = CatchUpStep(window.position)
@@ -172,19 +172,19 @@ class ConflationSource:
         cache = self._steps if window.seq <= self._keep_longer_until_seq else self._live_steps
         cache.store((event_filter.cache_key, start_seq), step, size_bytes)
 
-    def make_steps(self, start: Position, page: Page, event_filter: Filter) -> list[CatchUpStep]:
-        """Return the steps from ``start`` to the end of a page, and cache them."""
+    def make_steps(self, start: Position, excerpt: Excerpt, event_filter: Filter) -> list[CatchUpStep]:
+        """Return the steps from ``start`` to the end of an excerpt, and cache them."""
         steps = []
-        for window in page.windows:
+        for window in excerpt.windows:
             step = self.cached_step(start, event_filter)
-            # A page leaves out windows that can't match, so a cached step may end before this window.
+            # An excerpt leaves out windows that can't match, so a cached step may end before this window.
             if step is None or step.position.seq != window.seq:
                 step = self._store_step(start, event_filter, _make_step(window, event_filter))
             steps.append(step)
             start = step.position
-        # The page may end with such windows, too.
-        if start.seq < page.position.seq:
-            steps.append(self._store_step(start, event_filter, CatchUpStep(page.position)))
+        # The excerpt may end with such windows, too.
+        if start.seq < excerpt.position.seq:
+            steps.append(self._store_step(start, event_filter, CatchUpStep(excerpt.position)))
         return steps
 
     def _store_step(self, start: Position, event_filter: Filter, step: CatchUpStep) -> CatchUpStep:

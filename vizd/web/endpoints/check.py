@@ -19,7 +19,7 @@ from vizd.diagnosis.runs.missing_data import Recording
 from vizd.diagnosis.runs.pending import MAX_WAIT_MS, Awaited
 from vizd.diagnosis.runs.run import AFTERMATH_MS, Run, shutdown_ms
 from vizd.diagnosis.verdicts.status import TALKING
-from vizd.eventlog.window import PageLimits, Position
+from vizd.eventlog.window import ExcerptLimits, Position
 from vizd.events.selection import split_list
 from vizd.messages.runs import RunProblem, RunResult
 from vizd.schema.messages import named_schemas
@@ -47,7 +47,7 @@ _PRESENT_MS = 250
 _CLOCK_MARGIN_MS = 1_000
 """An end that is at most this much after it does, too."""
 _POLL_S = 1.0
-_PAGE_LIMITS = PageLimits(needs_events=False)
+_EXCERPT_LIMITS = ExcerptLimits(needs_events=False)
 
 
 def _parse_allowed(text: str | None) -> list[tuple[str, str | None]]:
@@ -208,15 +208,15 @@ class _Check:
         stop = log.head if self._awaited else log.position_before_ms(self._run.to_ms + AFTERMATH_MS)
         while self._position.seq < stop.seq:
             async with self._parts.read_slots.hold(self._parts.read_scheduler):
-                await self._read_page(stop)
+                await self._read_excerpt(stop)
         await self._take_turns(processes.read_statuses(self._parts.status_history))
 
-    async def _read_page(self, stop: Position) -> None:
-        page = await self._parts.log.read_page(self._position, stop, lambda _: True, _PAGE_LIMITS)
-        self._position = page.position
-        if page.gap and (page.gap.from_ms or 0) < self._run.to_ms:
-            self._recording.gaps.append(page.gap)
-        for window in page.windows:
+    async def _read_excerpt(self, stop: Position) -> None:
+        excerpt = await self._parts.log.read_excerpt(self._position, stop, lambda _: True, _EXCERPT_LIMITS)
+        self._position = excerpt.position
+        if excerpt.gap and (excerpt.gap.from_ms or 0) < self._run.to_ms:
+            self._recording.gaps.append(excerpt.gap)
+        for window in excerpt.windows:
             self._run.processes.add_marks(window.start_ms, window.end_ms, window.marks)
 
     def _judge(self, *, has_timed_out: bool) -> Judgement:

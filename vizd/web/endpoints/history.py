@@ -1,8 +1,8 @@
 """``GET /api/history``: the events of a time range, written as fast as the client reads.
 
-The answer is created page by page. While the client's socket is full, nothing is read from the log, so memory does not
-grow with the range. The reactor does other work between two pages, so live windows are not delayed. With ``last``,
-a ``BackwardSearch`` first finds where the answer begins.
+The answer is created excerpt by excerpt. While the client's socket is full, nothing is read from the log, so memory
+does not grow with the range. The reactor does other work between two excerpts, so live windows are not delayed. With
+``last``, a ``BackwardSearch`` first finds where the answer begins.
 
 ``vizd.web.history_formats`` has the formats of the answer. ``vizd.web.open_ranges`` says when it has to wait.
 """
@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Gap, Page, PageLimits
+from vizd.eventlog.window import Excerpt, ExcerptLimits, Gap
 from vizd.messages.history import GapItem, History, Totals
 from vizd.schema.messages import named_schemas, schema_of
 from vizd.schema.openapi import Operation
@@ -28,7 +28,7 @@ from vizd.stream.backward_search import BackwardSearch
 from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
 from vizd.stream.gaps import pending_gap, start_gap
-from vizd.stream.history import PAGE_LIMITS, end_of_range, log_from_ms
+from vizd.stream.history import EXCERPT_LIMITS, end_of_range, log_from_ms
 from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.history_formats import IFormat, select_format
 from vizd.web.query import FILTER, FROM, TO, number
@@ -42,8 +42,8 @@ _LIMIT = number("limit", "whole windows with at most this many events, but at le
 _LAST = number("last", "only the newest whole windows that together have this many events", minimum=1)
 _SPARSE_SHARE = 0.01
 """A shard is *sparse* if it has less than this share of the events. Its events are searched for, which is quick."""
-_SPARSE_PAGE_LIMITS = PageLimits(memory_bytes=4 * PAGE_LIMITS.memory_bytes)
-"""The pages of a sparse shard are larger. With usual ones, the turns and writes would add a quarter to the work."""
+_SPARSE_EXCERPT_LIMITS = ExcerptLimits(memory_bytes=4 * EXCERPT_LIMITS.memory_bytes)
+"""The excerpts of a sparse shard are larger. With usual ones, the turns and writes would add a quarter to the work."""
 
 
 class _Wanted(NamedTuple):
@@ -126,15 +126,15 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
         while not answer.is_complete:
             await paced.wait_for_socket()
             async with self.parts.read_slots.hold(self.parts.read_scheduler):
-                page = await answer.read_page()
-            paced.write(b"".join(answer.format_page(page)))
+                excerpt = await answer.read_excerpt()
+            paced.write(b"".join(answer.format_excerpt(excerpt)))
         await paced.wait_until_ready()
         missing_fields = self.parts.missing_fields(*answer.covered_range(), wanted.event_filter.nodes)
         paced.finish(answer.format_end(missing_fields))
 
 
 class _Answer:
-    """The content of an answer, page by page."""
+    """The content of an answer, excerpt by excerpt."""
 
     def __init__(
         self,
@@ -165,7 +165,7 @@ class _Answer:
         self._end = end_of_range(log, self._to_ms)
         self._start_at(from_ms)
         self._event_count = 0
-        self._page_limits = PAGE_LIMITS
+        self._excerpt_limits = EXCERPT_LIMITS
         # The start of the first window that the limit has left out.
         self._next_from: int | None = None
 
@@ -190,11 +190,11 @@ class _Answer:
         """Whether nothing is left to read."""
         return self._next_from is not None or self._position.seq >= self._end.seq
 
-    async def read_page(self) -> Page:
-        """Read the next page."""
-        page = await self._log.read_page(self._position, self._end, self._filter.may_match, self._page_limits)
-        self._position = page.position
-        return page
+    async def read_excerpt(self) -> Excerpt:
+        """Read the next excerpt."""
+        excerpt = await self._log.read_excerpt(self._position, self._end, self._filter.may_match, self._excerpt_limits)
+        self._position = excerpt.position
+        return excerpt
 
     def format_start(self) -> bytes:
         """Return the start of the answer."""
@@ -203,12 +203,12 @@ class _Answer:
             start += self._format.format_gap(self._first_gap)
         return start
 
-    def format_page(self, page: Page) -> Iterator[bytes]:
-        """Yield the gap and the batches of ``page``, in pieces. At the limit, the answer becomes complete."""
-        if page.gap:
-            yield self._format.format_gap(page.gap)
+    def format_excerpt(self, excerpt: Excerpt) -> Iterator[bytes]:
+        """Yield the gap and the batches of ``excerpt``, in pieces. At the limit, the answer becomes complete."""
+        if excerpt.gap:
+            yield self._format.format_gap(excerpt.gap)
         count_before = self._event_count
-        for window in page.windows:
+        for window in excerpt.windows:
             batch = select_events(window, self._filter)
             if batch is None:
                 continue
@@ -220,13 +220,13 @@ class _Answer:
                 return
             self._event_count = new_count
             yield from self._format.format_batch(batch)
-        self._choose_page_limits(page, passed_events=self._event_count - count_before)
+        self._choose_excerpt_limits(excerpt, passed_events=self._event_count - count_before)
 
-    def _choose_page_limits(self, last_page: Page, passed_events: int) -> None:
+    def _choose_excerpt_limits(self, last_excerpt: Excerpt, passed_events: int) -> None:
         if len(self._filter.shards.included) == 1:
-            read_events = sum(sum(window.counts) for window in last_page.windows)
+            read_events = sum(sum(window.counts) for window in last_excerpt.windows)
             is_sparse = passed_events < _SPARSE_SHARE * read_events
-            self._page_limits = _SPARSE_PAGE_LIMITS if is_sparse else PAGE_LIMITS
+            self._excerpt_limits = _SPARSE_EXCERPT_LIMITS if is_sparse else EXCERPT_LIMITS
 
     def covered_range(self) -> tuple[int | None, int]:
         """Return the start and the end of the time that the complete answer has, which a limit may have shortened."""

@@ -15,7 +15,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.diagnosis.verdicts.shard_table import ShardStorage, ShardTable
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import PageLimits, WindowContents
+from vizd.eventlog.window import ExcerptLimits, WindowContents
 from vizd.messages.statuses import Shards
 from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation
@@ -37,7 +37,7 @@ MAX_EVENTS = 200_000
 SHARED_MS = 3_000
 """Requests for the present get the same measurements for this time, so the load does not grow with the viewers."""
 # How much is read from the log, and how much is written, before the reactor does other work.
-_PAGE_LIMITS = PageLimits(memory_bytes=128 * 1024)
+_EXCERPT_LIMITS = ExcerptLimits(memory_bytes=128 * 1024)
 _ROWS_PER_SLICE = 50
 
 _SHARDS = replace(SHARDS, description="only these shards")
@@ -118,7 +118,7 @@ class ShardsEndpoint(PacedEndpoint[DaemonParts]):
         yield b"]}"
 
     async def _read_span(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
-        """Read a span of the log, one page in each turn. A span with over ``MAX_EVENTS`` loses its beginning."""
+        """Read a span of the log, one excerpt in each turn. A span with over ``MAX_EVENTS`` loses its beginning."""
         log = self.parts.log
         from_ms = _limit_start_ms(log, from_ms, to_ms)
         storage = ShardStorage(from_ms, to_ms, self.parts.timeline.coverage)
@@ -126,9 +126,9 @@ class ShardsEndpoint(PacedEndpoint[DaemonParts]):
         stop = log.position_before_ms(to_ms)
         while position.seq < stop.seq:
             await self.parts.read_scheduler.schedule_read(urgency)
-            page = await log.read_page(position, stop, _has_events, _PAGE_LIMITS)
-            position = page.position
-            for window in page.windows:
+            excerpt = await log.read_excerpt(position, stop, _has_events, _EXCERPT_LIMITS)
+            position = excerpt.position
+            for window in excerpt.windows:
                 storage.add_window(window)
         return storage
 

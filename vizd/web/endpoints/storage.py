@@ -14,7 +14,7 @@ from vizd.diagnosis.engines.fsyncs import FsyncHistograms
 from vizd.diagnosis.engines.heat import FSYNCS, OPERATIONS, HeatMap
 from vizd.diagnosis.engines.lanes import KINDS, Lanes
 from vizd.diagnosis.engines.outages import OutageReader
-from vizd.eventlog.window import PageLimits
+from vizd.eventlog.window import ExcerptLimits
 from vizd.events.selection import split_list
 from vizd.messages.storage import Storage, StorageFsyncs, StorageHeat
 from vizd.schema.messages import named_schemas
@@ -39,7 +39,7 @@ _MAX_LIMIT = 10_000
 """So many spans are about 2.5 MB."""
 _DAY_MS = 86_400_000
 # How much is read from the log, and how much is written, before the reactor does other work.
-_PAGE_LIMITS = PageLimits(memory_bytes=512 * 1024)
+_EXCERPT_LIMITS = ExcerptLimits(memory_bytes=512 * 1024)
 _ROWS_PER_SLICE = 100
 
 
@@ -115,7 +115,7 @@ class StorageEndpoint(SharedEndpoint):
 class HeatEndpoint(SharedEndpoint):
     """Sends a row for each shard, with a count for each time step."""
 
-    # Less than a period of the counts. With it, the work does not grow with the number of pages.
+    # Less than a period of the counts. With it, the work does not grow with the number of excerpts.
     shared_ms = 2_000
     log_source = "storage"
     operation = Operation(
@@ -202,11 +202,11 @@ class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
         complete_from_ms = 0
         while position.seq < stop.seq:
             async with self.parts.read_slots.hold(self.parts.read_scheduler):
-                page = await log.read_page(position, stop, wanted.may_match, _PAGE_LIMITS)
-            position = page.position
-            if page.gap is not None:
-                complete_from_ms = page.gap.to_ms or steps.to_s * 1_000
-            for window in page.windows:
+                excerpt = await log.read_excerpt(position, stop, wanted.may_match, _EXCERPT_LIMITS)
+            position = excerpt.position
+            if excerpt.gap is not None:
+                complete_from_ms = excerpt.gap.to_ms or steps.to_s * 1_000
+            for window in excerpt.windows:
                 fragments, _ = window.select_events(wanted.matches)
                 histograms.add_events(window.start_ms // 1_000, fragments)
         return complete_from_ms

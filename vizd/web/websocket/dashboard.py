@@ -5,7 +5,7 @@ there are no more or the socket is full. Then it waits for one of these:
 
 - The socket drains. Until then no frames are created, and nothing is read from the client.
 - A timer, if the session knows when its next frame is due.
-- A read, if the session needs a page of the log or a state.
+- A read, if the session needs an excerpt of the log or a state.
 - The next window. If other clients receive the same frames, it joins their group, which sends to its socket directly.
   Otherwise ``ClientWaker`` wakes it.
 """

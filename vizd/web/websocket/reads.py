@@ -1,7 +1,7 @@
 """Does the I/O for the session of one WebSocket client.
 
 A session has a cursor for its live stream, and perhaps one for a history. A cursor does no I/O. It only requests what
-it needs next: a page of the log, a past state, a turn for the next step of a scan through the state, or the newest
+it needs next: an excerpt of the log, a past state, a turn for the next step of a scan through the state, or the newest
 windows of a time range.
 
 Each cursor has its own read, so the live stream does not wait for a slow state of a history. A read ends with its
@@ -14,10 +14,10 @@ from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.python.failure import Failure
 
 from vizd.eventlog.interfaces import ILog, Trimmed
-from vizd.eventlog.window import Page
+from vizd.eventlog.window import Excerpt
 from vizd.state.newest.view import View
 from vizd.stream.budget.remaining_state import RemainingState
-from vizd.stream.history import HistoryCursor, PageRequest, RangeWait, ReadRequest
+from vizd.stream.history import ExcerptRequest, HistoryCursor, RangeWait, ReadRequest
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, ViewRequest
 from vizd.web.open_ranges import OpenRanges
@@ -79,8 +79,8 @@ class ClientReads:
     async def _read_for_cursor(self, cursor: Cursor) -> None:
         """Read what ``cursor`` needs when the scheduler allows it."""
         try:
-            # A history holds a slot for one page, so it has none while it waits for its speed or its client.
-            if isinstance(cursor, HistoryCursor) and isinstance(cursor.next_request(), PageRequest):
+            # A history holds a slot for one excerpt, so it has none while it waits for its speed or its client.
+            if isinstance(cursor, HistoryCursor) and isinstance(cursor.next_request(), ExcerptRequest):
                 async with self._read_slots.hold(self._read_scheduler):
                     await self._serve_request(cursor)
             else:
@@ -97,16 +97,16 @@ class ClientReads:
         if not cursor.next_request():
             self._on_read()
         request = cursor.next_request()
-        if request and not self._session.use_cached_page(request):
+        if request and not self._session.use_cached_excerpt(request):
             rank = Rank.OTHER if isinstance(cursor, HistoryCursor) else Rank.LIVE
             result = await self._load(request, rank)
             self._session.complete_request(request, result)
 
-    async def _load(self, request: ReadRequest, rank: Rank) -> Page | View | None:
+    async def _load(self, request: ReadRequest, rank: Rank) -> Excerpt | View | None:
         """Return the result for ``Session.complete_request``."""
         match request:
-            case PageRequest():
-                return await self._log.read_page(request.position, request.stop, request.wanted, request.limits)
+            case ExcerptRequest():
+                return await self._log.read_excerpt(request.position, request.stop, request.wanted, request.limits)
             case ViewRequest():
                 try:
                     return await self._past_states.view_at(request.position, rank)

@@ -10,7 +10,7 @@ from tests.support.eventlog.drafts import NewerFacet, mark
 from tests.support.search import given
 from vizd.eventlog.block import Block, FacetTable
 from vizd.eventlog.disk.rows import NeedsAllEvents, decode_block, decode_header, encode_row
-from vizd.eventlog.pages import SealedWindow, UnpackedCache
+from vizd.eventlog.excerpts import SealedWindow, UnpackedCache
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry, pack_draft
 from vizd.eventlog.window import START, Window, WindowDraft
 from vizd.eventlog.zstd import compress

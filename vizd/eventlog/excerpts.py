@@ -1,4 +1,4 @@
-"""Fills the pages that ``ILog.read_page`` returns, from compressed blocks and from plain windows.
+"""Fills the excerpts that ``ILog.read_excerpt`` returns, from compressed blocks and from plain windows.
 
 As little as possible is decompressed. A block that the reader does not want is skipped by its header. The windows of
 other blocks become ``SealedWindow`` objects, which decompress a part of the block only when the reader uses it.
@@ -10,16 +10,16 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import compress
 
 from vizd.eventlog.block import Block, BlockHeader, PackedEvents, UnpackedEvents
-from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, type_mask
+from vizd.eventlog.window import ExcerptLimits, Position, Window, WindowContents, count_by_type, type_mask
 from vizd.events.facet import Facet, FacetMatches, kind_mask_of_types
 from vizd.events.json_layout import split_events
 
-__all__ = ["SCANNED_PER_BLOCK", "PageBuilder", "SealedWindow", "UnpackedCache"]
+__all__ = ["SCANNED_PER_BLOCK", "ExcerptBuilder", "SealedWindow", "UnpackedCache"]
 
 SCANNED_PER_BLOCK = 100
-"""For ``PageLimits.scanned``, a block counts as this many windows, because checking it can take about 70 us."""
+"""For ``ExcerptLimits.scanned``, a block counts as this many windows, because checking it can take about 70 us."""
 _EVENTS_PER_SCANNED = 5
-"""For ``PageLimits.scanned``, the stored facets of this many events count as one window."""
+"""For ``ExcerptLimits.scanned``, the stored facets of this many events count as one window."""
 MAX_SEARCHED_SHARDS = 8
 """The events of up to this many shards are searched for. With more, testing all facets is faster."""
 
@@ -27,8 +27,8 @@ MAX_SEARCHED_SHARDS = 8
 class UnpackedCache:
     """A cache of the last decompressed blocks, because readers request the windows of a block one after the other.
 
-    :cvar MAX_KEPT: the number of blocks: a few more than pages are read at the same time. Most pages end with a
-        block, so a reader that waits for its next page needs none.
+    :cvar MAX_KEPT: the number of blocks: a few more than excerpts are read at the same time. Most excerpts end with a
+        block, so a reader that waits for its next excerpt needs none.
     """
 
     MAX_KEPT = 12
@@ -174,15 +174,15 @@ class _SealedContents:
         return self._block.everything.shards
 
 
-class PageBuilder:
-    """Collects the windows of one page, until it is full or its range ends.
+class ExcerptBuilder:
+    """Collects the windows of one excerpt, until it is full or its range ends.
 
     :ivar windows: the wanted windows so far.
     :ivar position: after the last window that was added or skipped.
     """
 
     def __init__(
-        self, position: Position, stop_seq: int, wanted: Callable[[WindowContents], bool], limits: PageLimits
+        self, position: Position, stop_seq: int, wanted: Callable[[WindowContents], bool], limits: ExcerptLimits
     ) -> None:
         """
         :param position: where the range starts.
@@ -199,7 +199,7 @@ class PageBuilder:
 
     @property
     def has_more(self) -> bool:
-        """Whether there are windows to read and the page is not full."""
+        """Whether there are windows to read and the excerpt is not full."""
         return (
             self.position.seq < self._stop_seq
             and self._room_windows > 0
@@ -268,7 +268,7 @@ class PageBuilder:
             self._add_window(window, contents)
             if not self.has_more:
                 return
-        # The next block is probably like this one. If the page ended inside of it, it would be decompressed twice when
-        # there are more readers than ``UnpackedCache`` has blocks.
+        # The next block is probably like this one. If the excerpt ended inside of it, it would be decompressed twice
+        # when there are more readers than ``UnpackedCache`` has blocks.
         if self._room_bytes < sum(packed.sizes):
             self._room_bytes = 0
