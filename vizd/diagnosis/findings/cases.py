@@ -1,14 +1,8 @@
 """The cases of one rule: the subjects for which its condition holds, and the findings about them.
 
-A ``Case`` starts when the rule reports the condition for a subject. It is then in one of three states:
-
-- *Pending*: the condition has not held long enough yet.
-- *Waiting*: it has, but the rule has too many open findings.
-- *Open*: the case has a finding.
-
-A waiting or open case is a *problem*. A case is removed when its condition ends or expires, or the rule closes it.
-After the end of its condition, an open case first stays for ``closes_after_ms``, and continues if the condition
-returns.
+A ``Case`` starts when the rule reports the condition for a subject, and then goes through the states of ``CaseState``.
+It is removed when its condition ends or expires, or the rule closes it. After the end of its condition, an open case
+first stays for ``closes_after_ms``, and continues if the condition returns.
 
 A case is *paused* while the daemon has interrupted a stream that it rests on. It then neither opens, expires, nor
 closes for lack of evidence. One about a node continues when the node reconnects, and is removed if the node does not.
@@ -25,6 +19,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from vizd.diagnosis.findings.case import OVER, REPORT_EXPIRED, SETTLING_MS, Case, CaseChange
+from vizd.diagnosis.findings.case_table import CaseState, CaseTable
 from vizd.diagnosis.findings.finding import Finding, FindingStore
 from vizd.diagnosis.findings.recurrence import Recurrence
 from vizd.diagnosis.findings.schedule import Schedule
@@ -79,54 +74,45 @@ class Cases:
         self._opens_after_ms = opens_after_ms
         self._closes_after_ms = closes_after_ms
         self._recurrences = recurrences
-        self._cases: CopiedDict[str, Case] = CopiedDict(tuple[str, Case])
-        """All cases by key. A case must be looked up by its key before it changes: that saves its old content for a
-        keyframe that is being written."""
-        self._open: dict[str, Case] = {}
-        """The open cases. Those that are neither here nor in ``_waiting`` are pending."""
-        self._waiting: dict[str, Case] = {}
-        """The cases that wait for a finding, because ``MAX_OPEN`` are open."""
-        self._paused: set[str] = set()
-        """The keys of the paused cases."""
+        self._table = CaseTable()
         self._changed: dict[str, Case] = {}
         """The cases that ``update_findings`` has to check at the end of this window."""
-        # The look-up by key is what ``_cases`` requires before a case changes.
-        self._schedule = Schedule[Case](before_change=lambda case: self._cases.get(case.key))
+        self._schedule = Schedule[Case](before_change=lambda case: self._table.get(case.key))
 
     def __len__(self) -> int:
         """Return the number of cases, with or without a finding. So ``if cases`` asks whether there are any."""
-        return len(self._cases)
+        return len(self._table.by_key)
 
     @property
     def is_idle(self) -> bool:
         """Whether ``end_condition`` and ``close_case`` would have no effect, for any subject."""
-        return not (self._cases or self._recurrences)
+        return not (self._table.by_key or self._recurrences)
 
     def __contains__(self, subject: Mapping[str, Any]) -> bool:
         """Return whether a subject has a case, with or without a finding."""
-        return _key(subject) in self._cases
+        return _key(subject) in self._table.by_key
 
     def get(self, subject: Mapping[str, Any]) -> Case | None:
         """Return the case of a subject; ``None`` if it has none. Callers must not change it."""
-        return self._cases.get(_key(subject))
+        return self._table.get(_key(subject))
 
     @property
     def is_truncated(self) -> bool:
         """Whether findings are waiting because ``MAX_OPEN`` others are open, or further subjects would be ignored."""
-        return bool(self._waiting) or len(self._cases) >= self.MAX_SUBJECTS
+        return self._table.count(CaseState.WAITING) > 0 or len(self._table.by_key) >= self.MAX_SUBJECTS
 
     def is_problem(self, subject: Mapping[str, Any]) -> bool:
         """Return whether a subject has an open finding, or waits for one."""
-        key = _key(subject)
-        return key in self._open or key in self._waiting
+        return self._table.is_problem(_key(subject))
 
     def is_current_problem(self, subject: Mapping[str, Any]) -> bool:
         """Return whether a subject is a problem, and not only kept as one in case its condition returns."""
-        return self.is_problem(subject) and self._cases[_key(subject)].ceased_ms is None
+        case = self.get(subject)
+        return case is not None and self._table.is_problem(case.key) and case.ceased_ms is None
 
     def problems(self) -> list[Case]:
         """Return the cases that have an open finding, or wait for one."""
-        return [*self._open.values(), *self._waiting.values()]
+        return self._table.in_state(CaseState.OPEN) + self._table.in_state(CaseState.WAITING)
 
     # Reports of the rule.
 
@@ -165,12 +151,12 @@ class Cases:
         # ``now_ms`` is the end of the window, but events that are missing within it count as well.
         witnessed_from_ms = min(since_ms, time.window_start_ms)
         key = _key(subject)
-        case = self._cases.get(key)
+        case = self._table.get(key)
         if case is None:
-            if len(self._cases) >= self.MAX_SUBJECTS:
+            if len(self._table.by_key) >= self.MAX_SUBJECTS:
                 return
             case = Case(key, dict(subject), since_ms, witnessed_from_ms, seen_ms=time.now_ms)
-            self._cases[key] = case
+            self._table.add(case)
             if self._recurrences is not None:
                 case.recurrence = self._recurrences.pop(key, None)
             self._begin_episode(case, since_ms, cause_ms)
@@ -198,7 +184,7 @@ class Cases:
         if case.finding is None:
             case.since_ms = since_ms
             case.witnessed_from_ms = witnessed_from_ms
-        if case.key in self._open or case.key in self._waiting:
+        if self._table.is_problem(case.key):
             self.of_window.append(CaseChange(case))
 
     def _begin_episode(self, case: Case, since_ms: int, cause_ms: int | None) -> None:
@@ -217,8 +203,8 @@ class Cases:
 
     def restart_condition(self, subject: Mapping[str, Any], detail: str, *, witnesses: Iterable[int] = ()) -> None:
         """As ``report_condition``, but the earlier time does not count: a problem ends, and the case starts again."""
-        case = self._cases.get(_key(subject))
-        if case is not None and (case.key in self._open or case.key in self._waiting):
+        case = self._table.get(_key(subject))
+        if case is not None and self._table.is_problem(case.key):
             self._remove_case(case, self._cluster.time.now_ms, OVER)
         elif case is not None:
             case.since_ms = self._cluster.time.now_ms
@@ -246,7 +232,7 @@ class Cases:
         if self.is_idle:
             return
         key = _key(subject)
-        case = self._cases.get(key)
+        case = self._table.get(key)
         if case is not None:
             self._cease(case, at_ms or self._cluster.time.now_ms, has_recovered=True)
         elif self._recurrences and key in self._recurrences:
@@ -267,7 +253,7 @@ class Cases:
 
         :param may_return: ``False`` if the subject is out of use, so that the finding closes in any case.
         """
-        case = self._cases.get(_key(subject))
+        case = self._table.get(_key(subject))
         if case is None or (may_return and case.is_paused):
             return
         if may_return and case.is_recurring:
@@ -287,9 +273,7 @@ class Cases:
         """
         now_ms = self._cluster.time.now_ms
         pauses = may_pause and self._stream_of(node) in (INTERRUPTED, TALKING)
-        keys = [key for key, case in self._cases.items() if case.subject.get("node") == node]
-        for key in keys:
-            case = self._cases[key]
+        for case in self._table.about_node(node):
             if pauses and self.is_current_problem(case.subject):
                 self.pause_case(case.subject)
             else:
@@ -299,20 +283,18 @@ class Cases:
         """Pause the case of a subject, if it has one. That of a shard lasts until ``resume_case`` is called."""
         case = self.get(subject)
         if case is not None:
-            case.is_paused = True
-            self._paused.add(case.key)
+            self._table.set_paused(case, is_paused=True)
 
     def resume_case(self, subject: Mapping[str, Any]) -> None:
         """Continue the case of a subject, if it is paused."""
-        case = self.get(subject) if self._paused else None
+        case = self.get(subject) if self._table.has_paused else None
         if case is not None and case.is_paused:
-            case.is_paused = False
-            self._paused.remove(case.key)
+            self._table.set_paused(case, is_paused=False)
             self._renew(case, self._cluster.time.now_ms)
 
     def paused_subjects(self) -> list[Mapping[str, Any]]:
         """Return the subjects of the paused cases."""
-        return [self._cases[key].subject for key in sorted(self._paused)]
+        return [case.subject for case in self._table.paused()]
 
     def _stream_of(self, node: int) -> str | None:
         """Return the stream of a node at the end of the current window, in which it may have reconnected already."""
@@ -324,34 +306,31 @@ class Cases:
     @property
     def by_key(self) -> CopiedDict[str, Case]:
         """The cases by key. Callers must not change them."""
-        return self._cases
+        return self._table.by_key
 
     @property
     def open_keys(self) -> list[str]:
         """The keys of the cases with an open finding, in the order in which the findings opened."""
-        return list(self._open)
+        return self._table.keys_in(CaseState.OPEN)
 
     @property
     def waiting_keys(self) -> list[str]:
         """The keys of the cases that wait because ``MAX_OPEN`` findings are open, the longest waiting first."""
-        return list(self._waiting)
+        return self._table.keys_in(CaseState.WAITING)
 
     def restore(self, cases: Iterable[tuple[str, Case]], open_keys: Iterable[str], waiting_keys: Iterable[str]) -> None:
         """Restore the cases from a keyframe. There must be no cases yet.
 
         :raises LookupError: a key belongs to none of the cases.
         """
-        self._cases.update(cases)
-        self._open = {key: self._cases[key] for key in open_keys}
-        self._waiting = {key: self._cases[key] for key in waiting_keys}
-        self._paused = {key for key, case in self._cases.items() if case.is_paused}
-        self._schedule.restore(self._cases.values())
+        self._table.restore(cases, open_keys, waiting_keys)
+        self._schedule.restore(self._table.by_key.values())
 
     # At the end of a window.
 
     def update_findings(self) -> None:
         """Open, update and close the findings that are due. Fast if there are none."""
-        if not (self._changed or self._schedule or self._waiting or self._recurrences or self._paused):
+        if not (self._changed or self._schedule or self._recurrences or self._table.has_held_cases):
             return
         now_ms = self._cluster.time.now_ms
         self._forget_recurrences(now_ms)
@@ -363,18 +342,22 @@ class Cases:
             self._update_case(case, now_ms)
         for case in self._schedule.pop_due(now_ms):
             self._update_case(case, now_ms)
-        while self._waiting and len(self._open) < self.MAX_OPEN:
-            longest_waiting = next(iter(self._waiting.values()))
+        while self._has_room and (longest_waiting := self._table.longest_waiting()) is not None:
             self._open_finding(longest_waiting, now_ms)
+
+    @property
+    def _has_room(self) -> bool:
+        """Whether a further finding may open."""
+        return self._table.count(CaseState.OPEN) < self.MAX_OPEN
 
     def _follow_pauses(self, now_ms: int) -> None:
         """Continue the paused cases whose nodes have reconnected, and remove those whose nodes have failed to."""
-        for subject in self.paused_subjects():
-            stream = self._stream_of(subject["node"]) if "node" in subject else INTERRUPTED
+        for case in self._table.paused():
+            stream = self._stream_of(case.subject["node"]) if "node" in case.subject else INTERRUPTED
             if stream == TALKING:
-                self.resume_case(subject)
+                self.resume_case(case.subject)
             elif stream != INTERRUPTED:
-                self._remove_case(self._cases[_key(subject)], now_ms)
+                self._remove_case(case, now_ms)
 
     def _renew(self, case: Case, now_ms: int) -> None:
         """Take a condition as reported just now, because the daemon has not been receiving its reports."""
@@ -393,14 +376,14 @@ class Cases:
 
     def check_missing_events(self) -> None:
         """Find the open findings that missing events have made inconclusive. ``update_findings`` then updates them."""
-        for case in self._open.values():
+        for case in self._table.in_state(CaseState.OPEN):
             if case.conclusive and case.witnesses and not self._is_conclusive(case):
                 self._changed[case.key] = case
 
     def _update_case(self, case: Case, now_ms: int) -> None:
         """Remove a case, or open or update its finding, if that is due. Otherwise schedule its next check."""
         # Skip a case that has been removed since it changed. Its subject may even have a new case by now.
-        if self._cases.get(case.key) is not case:
+        if self._table.get(case.key) is not case:
             return
         if case.ceased_ms is not None:
             self._update_ceased(case, case.ceased_ms, now_ms)
@@ -418,7 +401,7 @@ class Cases:
             self._schedule_check(case, case.expires_ms)
         if case.finding is not None:
             self._update_finding(case, case.finding, now_ms)
-        elif case.key not in self._waiting:
+        elif not self._table.is_problem(case.key):
             self._open_if_due(case, now_ms)
 
     def _update_ceased(self, case: Case, ceased_ms: int, now_ms: int) -> None:
@@ -427,7 +410,7 @@ class Cases:
         closes_ms = ceased_ms
         if case.finding is not None:
             closes_ms += self._closes_after_ms
-        if recurrence is not None and (case.finding is not None or case.key in self._waiting):
+        if recurrence is not None and self._table.is_problem(case.key):
             closes_ms += recurrence.hold_ms
         if now_ms >= closes_ms:
             has_recovered = recurrence is None or recurrence.has_recovered
@@ -458,19 +441,17 @@ class Cases:
             self._schedule_check(case, opens_ms)
 
     def _schedule_check(self, case: Case, at_ms: int) -> None:
-        self._schedule.add_item(case, at_ms, item_count=len(self._cases))
+        self._schedule.add_item(case, at_ms, item_count=len(self._table.by_key))
 
     def _open_finding(self, case: Case, now_ms: int) -> None:
         """Open the finding of a case, or let the case wait if too many are open."""
-        if len(self._open) >= self.MAX_OPEN:
-            self._waiting[case.key] = case
+        if not self._has_room:
+            self._table.set_state(case, CaseState.WAITING)
             self.of_window.append(CaseChange(case))
             return
         position = self._cluster.time.position
-        self._waiting.pop(case.key, None)
-        self._open[case.key] = case
-        # A case that has waited was not looked up by its key yet, as ``_cases`` requires before a change.
-        self._cases[case.key].add_evidence(position)
+        self._table.set_state(case, CaseState.OPEN)
+        case.add_evidence(position)
         finding_id = f"{self._rule}/{case.key}/{position.seq}"
         self._store_version(case, finding_id, now_ms, is_open=True)
 
@@ -492,16 +473,13 @@ class Cases:
         :param end: ``OVER`` or ``REPORT_EXPIRED``; empty: there was no recovery.
         """
         ended_ms = max(last_ms, case.since_ms)
-        is_problem = case.key in self._open or case.key in self._waiting
+        is_problem = self._table.is_problem(case.key)
         if is_problem:
             self.of_window.append(CaseChange(case, ended_ms, end))
         if self._recurrences is not None and case.recurrence is not None:
             recurrence = case.recurrence.ended(ended_ms, has_recovered=end == OVER)
             self._recurrences[case.key] = replace(recurrence, is_reported=is_problem)
-        del self._cases[case.key]
-        self._open.pop(case.key, None)
-        self._waiting.pop(case.key, None)
-        self._paused.discard(case.key)
+        self._table.remove(case)
         # This cancels its entry in the schedule.
         case.due_ms = None
         if case.finding is not None:
