@@ -8,8 +8,9 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.window import Position
 from vizd.eventlog.zstd import compress, decompress
+from vizd.web.answer_limits import TimeRange
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import DaemonParts, TimeRange
+from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, FROM, TO, Query
 from vizd.web.read_slots import ReadSlots, SharedReads
 from vizd.web.responses import PacedResponse, with_fields, write_slices
@@ -40,7 +41,7 @@ class SlicedEndpoint(PacedEndpoint[DaemonParts]):
 
     def unknown_time_fields(self, query: Query) -> dict[str, Any]:
         """Return the field ``outside``, or else ``unrecorded``, if it applies."""
-        return self.parts.unknown_time_fields(self.described_range(query), self._requested_range(query))
+        return self.parts.limits.unknown_time_fields(self.described_range(query), self._requested_range(query))
 
     def _requested_range(self, query: Query) -> TimeRange:
         return query.range_ms() if FROM in self.operation.parameters else (None, None)
@@ -58,7 +59,7 @@ class SlicedEndpoint(PacedEndpoint[DaemonParts]):
     def get(self, request: Request) -> int:
         query = self.query(request)
         slices = self.slices(query)
-        further_fields = self.parts.stale_field() | self.unknown_time_fields(query)
+        further_fields = self.parts.limits.stale_field() | self.unknown_time_fields(query)
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, further_fields, slices))
         return NOT_DONE_YET

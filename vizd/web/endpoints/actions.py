@@ -110,7 +110,7 @@ class SilencesEndpoint(ApiEndpoint[DaemonParts]):
         present = self.parts.present
         silences = [present.describe_silence(silence) for silence in present.pending_silences]
         answer = {"silences": silences, "at_ms": self.parts.now_ms()}
-        return send_json(request, 200, self.parts.stale_field() | answer)
+        return send_json(request, 200, self.parts.limits.stale_field() | answer)
 
 
 class _SilenceBody(Body):

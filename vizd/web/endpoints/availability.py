@@ -75,7 +75,7 @@ class AvailabilityEndpoint(ApiEndpoint[DaemonParts]):
         answer: Availability = {"total": totals.times(from_ms, to_ms), "days": days}
         if isinstance(zone, ZoneInfo):
             answer["zone"] = zone.key
-        return send_json(request, 200, {**self.parts.stale_field(), **answer})
+        return send_json(request, 200, {**self.parts.limits.stale_field(), **answer})
 
     def _range_ms(self, query: Query) -> tuple[int, int]:
         """Return the range of a request, without the future and of at most ``_MAX_DAYS``."""

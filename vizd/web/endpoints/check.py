@@ -162,7 +162,7 @@ class _Check:
         )
         self._recording = Recording(
             gaps=[gap for gap in gaps if gap],
-            unrecorded=parts.unrecorded(max(from_ms, log_from_ms(log, now_ms)), to_ms),
+            unrecorded=parts.limits.unrecorded(max(from_ms, log_from_ms(log, now_ms)), to_ms),
             stale=parts.present.stale,
             file=parts.file,
             ends_in_future=asked_to_ms > now_ms + _CLOCK_MARGIN_MS,

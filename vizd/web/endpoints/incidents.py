@@ -31,10 +31,11 @@ from vizd.schema.shared import ALL_FORMATS
 from vizd.stream.encoding import JSON
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
+from vizd.web.answer_limits import incomplete_fields
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.endpoints.archive import page_path
-from vizd.web.parts import DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, FROM, Query, choice, flag, instant, number
 from vizd.web.responses import json_items, last_fields
 from vizd.web.sliced_endpoint import SlicedEndpoint
@@ -184,7 +185,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         else:
             incidents = self._known_at(at_ms, from_ms, to_ms, only_open=only_open)
             summary = parts.incidents.summary(at_ms)
-        other_fields |= parts.at_field(query[AT])
+        other_fields |= parts.limits.at_field(query[AT])
         other_fields |= incomplete_fields(at_ms or from_ms or 0, parts.incidents.complete_from_ms)
         return self._answer_slices(summary, incidents, other_fields)
 
@@ -200,7 +201,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         if archive is None or (from_ms or 0) > self.parts.now_ms():
             return super().unknown_time_fields(query)
         # Even an empty list is sent: it says that the archive knows a range that is outside the log.
-        unrecorded = self.parts.unrecorded(from_ms, to_ms, archive.recorded_times())
+        unrecorded = self.parts.limits.unrecorded(from_ms, to_ms, archive.recorded_times())
         return self.parts.outside_field(from_ms, to_ms) | {"unrecorded": unrecorded}
 
     def described_range(self, query: Query) -> tuple[int | None, int | None] | None:
@@ -251,7 +252,7 @@ class IncidentEndpoint(ApiEndpoint[DaemonParts]):
         else:
             fields = incident.fields(self.parts.position_text)
         archived_parts = [] if entry is None else _describe_archived_parts(entry)
-        return send_json(request, 200, self.parts.stale_field() | {"incident": fields, "parts": archived_parts})
+        return send_json(request, 200, self.parts.limits.stale_field() | {"incident": fields, "parts": archived_parts})
 
 
 def _describe_archived_parts(entry: Entry) -> list[declared.ArchivedPart]:
@@ -307,7 +308,7 @@ class ReachabilityEndpoint(SlicedEndpoint):
     def slices(self, query: Query) -> Iterator[bytes]:
         at_ms = _past_ms(self.parts.log, query[AT])
         reachability = self.parts.incidents.reachability(at_ms)
-        fields = self.parts.at_field(query[AT]) | reachability.fields()
+        fields = self.parts.limits.at_field(query[AT]) | reachability.fields()
         if at_ms is not None:
             fields |= incomplete_fields(at_ms, self.parts.incidents.complete_from_ms)
         return iter([JSON.message(fields)])

@@ -11,10 +11,11 @@ from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.shared import ALL_FORMATS
 from vizd.web.admission import Refused
+from vizd.web.answer_limits import incomplete_fields
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_json
 from vizd.web.endpoints.incidents import account_of, incident_named
-from vizd.web.parts import DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts
 from vizd.web.query import FROM, TO
 
 __all__ = ["NotificationsEndpoint"]
@@ -75,7 +76,7 @@ class NotificationsEndpoint(ApiEndpoint[DaemonParts]):
             answer["omitted"] = omitted
         if remark := " ".join(remarks):
             answer["remark"] = remark
-        limits = self.parts.stale_field() | incomplete_fields(from_ms or 0, complete_from_ms)
+        limits = self.parts.limits.stale_field() | incomplete_fields(from_ms or 0, complete_from_ms)
         return send_json(request, 200, {**answer, **limits})
 
     def _account_named(self, name: str) -> tuple[str | None, Account]:

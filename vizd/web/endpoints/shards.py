@@ -21,8 +21,9 @@ from vizd.schema.messages import named_schemas
 from vizd.schema.openapi import Operation
 from vizd.schema.shared import ALL_FORMATS
 from vizd.web.admission import Refused
+from vizd.web.answer_limits import incomplete_fields
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, SHARDS
 from vizd.web.read_slots import ReadSlots, SharedReads
 from vizd.web.responses import PacedResponse, json_items, with_fields, write_slices
@@ -100,9 +101,9 @@ class ShardsEndpoint(PacedEndpoint[DaemonParts]):
             storage = await self._present.read("now", read_span, is_fresh=is_recent)
         else:
             storage = await self._past.read(at_ms, partial(self._read_span, from_ms, at_ms, Urgency.PAST))
-        fields = self.parts.stale_field() | incomplete_fields(at_ms, self.parts.status_history.complete_from_ms)
+        fields = self.parts.limits.stale_field() | incomplete_fields(at_ms, self.parts.status_history.complete_from_ms)
         if not is_present:
-            fields |= self.parts.unknown_time_fields(described=(at_ms, at_ms))
+            fields |= self.parts.limits.unknown_time_fields(described=(at_ms, at_ms))
         slices = with_fields(fields, self._slices(storage, oldest_ms, at_ms, shards))
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         await write_slices(paced, slices)

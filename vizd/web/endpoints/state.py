@@ -24,8 +24,9 @@ from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
+from vizd.web.answer_limits import incomplete_fields
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, FILTER, FROM, TO, Query, instant, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, last_fields, with_fields, write_slices
@@ -89,10 +90,10 @@ class ClusterEndpoint(SlicedEndpoint):
             content = [changes]
         elif from_ms is not None:
             content = history.between(from_ms, _END_OF_TIME_MS if to_ms is None else to_ms, around_ms)
-            fields = self.parts.at_field(to_ms) | incomplete_fields(from_ms, history.complete_from_ms)
+            fields = self.parts.limits.at_field(to_ms) | incomplete_fields(from_ms, history.complete_from_ms)
         elif to_ms is not None:
             content = [history.at(to_ms)]
-            fields = self.parts.at_field(to_ms) | incomplete_fields(to_ms, history.complete_from_ms)
+            fields = self.parts.limits.at_field(to_ms) | incomplete_fields(to_ms, history.complete_from_ms)
         else:
             content = [self.parts.statuses.newest()]
         return with_fields(fields, _cluster_slices(first_change + history.change_count, content))
@@ -206,9 +207,9 @@ class StateEndpoint(PacedEndpoint[DaemonParts]):
             statuses = history.at(as_of_ms)
         position_text = position_to_text(self.parts.log.epoch, view.position)
         slices = _state_slices(view, at_ms, position_text, event_filter, statuses, is_truncated=is_truncated)
-        fields = self.parts.stale_field()
+        fields = self.parts.limits.stale_field()
         if at_ms == self.query(request)[AT]:
-            fields |= self.parts.unknown_time_fields(described=(at_ms, at_ms))
+            fields |= self.parts.limits.unknown_time_fields(described=(at_ms, at_ms))
         slices = with_fields(fields, slices)
         await write_slices(paced, slices)
 

@@ -24,8 +24,9 @@ from vizd.schema.shared import ALL_FORMATS
 from vizd.state.packed_history import TimeRange
 from vizd.state.timeline.steps import Steps
 from vizd.stream.filter import Filter
+from vizd.web.answer_limits import incomplete_fields
 from vizd.web.api_endpoint import PacedEndpoint
-from vizd.web.parts import DaemonParts, incomplete_fields
+from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, FROM, NODES, SHARDS, TO, InvalidParameter, Query, invalid_value, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, write_slices
@@ -174,7 +175,9 @@ class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
         except ValueError as why:
             raise InvalidParameter(str(why)) from None
         requested = from_ms, to_ms
-        fields = self.parts.stale_field() | self.parts.unknown_time_fields(described=requested, requested=requested)
+        fields = self.parts.limits.stale_field() | self.parts.limits.unknown_time_fields(
+            described=requested, requested=requested
+        )
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, steps, wanted, fields))
         return NOT_DONE_YET
