@@ -118,7 +118,7 @@ class Vizd(MultiService):
         shared: SharedLog | None = None,
         supervisor: SupervisorNotifier | None = None,
         credentials: Credentials | None = None,
-        memory: KeptRecords | None = None,
+        kept_records: KeptRecords | None = None,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
@@ -126,7 +126,7 @@ class Vizd(MultiService):
         :param shared: a log that other daemons also write to; ``None``: this daemon opens its own.
         :param supervisor: the notifier of the process; ``None``: there is no supervisor.
         :param credentials: ``None``: the files that ``config`` names are read now.
-        :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
+        :param kept_records: what earlier daemons of this process have sent; ``None``: there were none.
         :raises CannotStart: ``--data-dir`` can't be used, or a demo would publish into the log of real nodes.
         """
         super().__init__()
@@ -157,10 +157,16 @@ class Vizd(MultiService):
         certificates = context.credentials.certificates
         expiry_warnings = ExpiryWarnings(certificates, reactor, context.wall_ms)
         notifier = create_notifier(
-            context, log.epoch, folds, self._staleness, lambda: self.status.expiries(), memory, self._coalescer.offer
+            context,
+            log.epoch,
+            folds,
+            self._staleness,
+            lambda: self.status.expiries(),
+            kept_records,
+            self._coalescer.offer,
         )
         self._notifier = notifier
-        pages = create_page_service(context, log.epoch, folds, self._staleness, memory)
+        pages = create_page_service(context, log.epoch, folds, self._staleness, kept_records)
         self._present = Present(folds.silences, folds.cluster)
         self._stream = self._create_stream_parts()
         self._staleness.listen(self._show_staleness)

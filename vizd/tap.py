@@ -265,10 +265,12 @@ def _create_with_shared_log(config: Config, reactor: IDaemonReactor, credentials
     create_incident_dir(config)
     supervisor = SupervisorNotifier(os.environ, reactor)
     # All these daemons share it, so that a new one does not repeat the notifications of the last.
-    memory = create_kept_records(config, reactor)
+    kept_records = create_kept_records(config, reactor)
 
     def create_daemon(config: Config, shared: SharedLog) -> Vizd:
-        return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
+        return Vizd(
+            config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, kept_records=kept_records
+        )
 
     def on_failure(error: BaseException) -> None:
         _exit_with_error(CannotStart(str(error)) if isinstance(error, UnsuitableDatabase) else error)

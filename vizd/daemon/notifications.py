@@ -64,12 +64,12 @@ def create_notifier(
     folds: Folds,
     staleness: StalenessMonitor,
     expiries: Callable[[], Sequence[Expiry]],
-    memory: KeptRecords | None,
+    kept_records: KeptRecords | None,
     offer: Callable[[NotifierRecord], bool],
 ) -> Notifier | None:
     """Return the service that sends messages about incidents; ``None`` if there are no receivers.
 
-    :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
+    :param kept_records: the notifications that earlier daemons of this process have sent; ``None``: there were none.
     :param offer: queues a record for the log.
     """
     config = context.config
@@ -81,13 +81,15 @@ def create_notifier(
     from vizd.diagnosis.notify.receivers_file import join_receivers
     from vizd.diagnosis.notify.service import Notifier
 
-    memory = memory or KeptRecords()
+    kept_records = kept_records or KeptRecords()
     # What has been sent is remembered where the log is. The problems of one daemon are never shared.
     store: Store = InProcessStore()
-    stale_store = memory.staleness
-    certificate_store = memory.certificates
+    stale_store = kept_records.staleness
+    certificate_store = kept_records.certificates
     if context.shared is not None:
-        store = RedisStore(context.shared.log.command_connection, _INCIDENTS_KEY, memory.origin, memory.incidents)
+        store = RedisStore(
+            context.shared.log.command_connection, _INCIDENTS_KEY, kept_records.origin, kept_records.incidents
+        )
     elif config.data_dir is not None:
         store = FileStore(config.data_dir / "notifications.json", context.reactor)
         stale_store = FileStore(config.data_dir / "notifications-stale.json", context.reactor)
@@ -111,14 +113,14 @@ def create_notifier(
 
 
 def create_page_service(
-    context: Context, log_epoch: bytes, folds: Folds, staleness: StalenessMonitor, memory: KeptRecords | None
+    context: Context, log_epoch: bytes, folds: Folds, staleness: StalenessMonitor, kept_records: KeptRecords | None
 ) -> PageService:
     """Return the service that keeps the pages for Prometheus. The arguments are those of ``create_notifier``."""
     config = context.config
-    memory = memory or KeptRecords()
+    kept_records = kept_records or KeptRecords()
     store: Store = InProcessStore()
     if context.shared is not None:
-        store = RedisStore(context.shared.log.command_connection, _PAGES_KEY, memory.origin, memory.pages)
+        store = RedisStore(context.shared.log.command_connection, _PAGES_KEY, kept_records.origin, kept_records.pages)
     elif config.data_dir is not None:
         store = FileStore(config.data_dir / "notifications-prometheus.json", context.reactor)
     return PageService(
