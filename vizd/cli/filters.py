@@ -18,7 +18,7 @@ from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.selection import ID_EXCLUSION, KIND_EXCLUSION, MAX_ID, IdSelection, KindSelection, split_list
-from vizd.util.name_order import name_order
+from vizd.util.name_order import sorted_nodes
 
 __all__ = ["FilterOptions", "resolve_filter", "select_nodes", "with_filter_options"]
 
@@ -285,7 +285,7 @@ def _normalize(name: str) -> str:
 
 def _unknown_node_text(word: str, names: Mapping[int, str], labels: Mapping[int, str]) -> str:
     text = f"--nodes: the daemon knows no node {word!r}"
-    in_order = sorted(labels, key=lambda node: name_order(labels[node], names.get(node)))
+    in_order = sorted_nodes(labels, names)
     known = [labels[node] for node in in_order]
     if known:
         text += "; it has " + ", ".join(known[:_MAX_LISTED_NODES])

@@ -1,8 +1,9 @@
 """The order in which lists have the names of nodes."""
 
 import re
+from collections.abc import Mapping
 
-__all__ = ["NameKey", "name_order"]
+__all__ = ["NameKey", "name_order", "sorted_nodes"]
 
 _NUMBER = re.compile(r"([0-9]{1,20})")
 """A longer run of digits counts as several numbers, because ``int`` refuses a very long one."""
@@ -20,3 +21,8 @@ def name_order(label: str, name: str | None = None) -> NameKey:
     key: NameKey = list(parts)
     key[1::2] = [int(number) for number in parts[1::2]]
     return key
+
+
+def sorted_nodes(labels: Mapping[int, str], names: Mapping[int, str]) -> list[int]:
+    """Return the numbers of the nodes that have a label, in the order of their labels."""
+    return sorted(labels, key=lambda node: name_order(labels[node], names.get(node)))

@@ -18,7 +18,7 @@ from vizd.cli.shard_text import shard_text
 from vizd.cli.times import TIME_TYPE, Time
 from vizd.client.timestamps import time_text
 from vizd.messages.statuses import State, Status
-from vizd.util.name_order import name_order
+from vizd.util.name_order import name_order, sorted_nodes
 
 __all__ = ["state"]
 
@@ -145,7 +145,7 @@ def _print_notes(output: Output, answer: State) -> None:
     output.print_message(f"{len(answer['events']):,} keys as of {time_text(answer['at'])}")
     if answer["unknown"]:
         labels = {node: output.node_name(node) for node in answer["unknown"]}
-        in_order = sorted(labels, key=lambda node: name_order(labels[node], output.node_names.get(node)))
+        in_order = sorted_nodes(labels, output.node_names)
         names = ", ".join(labels[node] for node in in_order)
         output.print_message(f"these nodes have no open stream, so their state may have changed: {names}")
     if answer["truncated"]:
