@@ -105,7 +105,7 @@ class UnknownKindTests(SynchronousTestCase):
         index.counts[0].append(1)
         block = OpenBlock(index, chunk_of("index", index), Facets())
         block.chunks.append(chunk_of("windows", {"window_start": 50, "events": [{"ts": ts} for ts in (1, 2, 3)]}))
-        window = block.make_unpacker(block.make_header(0))()(0)
+        window = block.make_unpacker(block.make_header(0))()(0, True)
         self.assert_only_that_event_is_skipped(Block.from_windows(START, [window], FacetTable()))
 
     def test_a_keyframe_loses_only_that_event(self) -> None:
