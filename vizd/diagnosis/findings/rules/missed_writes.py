@@ -220,10 +220,14 @@ class WritesMissed(Rule):
     def _working_replicas(self, absent: Replica, shard: Shard) -> Iterator[int]:
         """Yield the nodes of the other replicas that count their writes, and have no old ones to apply."""
         absent_node, number = absent
+        absent_counter = self._counters.get(absent)
+        # An absence that was begun anew, as after a move, no longer shows that a replica had stopped before this one.
+        from_ms = absent_counter.reported_ms - _UNREPORTED_MS if absent_counter else 0
         for node in shard.group.replicas:
             absence = self._absences.get((node, number))
             is_in_step = absence is None or absence.is_tentative
-            if node != absent_node and is_in_step and self._counter_of_process((node, number)):
+            counter = self._counter_of_process((node, number))
+            if node != absent_node and is_in_step and counter and counter.reported_ms >= from_ms:
                 yield node
 
     def _counter_of_process(self, replica: Replica) -> _Counter | None:
