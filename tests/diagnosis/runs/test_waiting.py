@@ -88,3 +88,13 @@ class WaitingTests(SynchronousTestCase):
         self.membership.freeze(follower, FOR_MS)
         live = LiveCheck(self.simulation.run(0.25), "allow=node-dead")
         self.assertIn(f"At the end, no data comes from node {follower}.", self.said(live))
+
+
+class MissedWritesTests(SynchronousTestCase):
+    def test_a_replica_that_is_back_with_too_few_writes_is_awaited(self) -> None:
+        simulation = Simulation("missed-writes", rate=40, tick_ms=250, nodes=3, shards=3)
+        self.addCleanup(simulation.end)
+        self.assertEqual(simulation.run(48).folds.insight.findings(), [])
+        live = LiveCheck(simulation)
+        self.assertEqual({problem["rule"] for problem in live.wait()["problems"]}, {"writes-missed"})
+        self.assertIn("has missed are not applied yet.", " ".join(live.pending))

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Wording
+from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Suspect, Wording
 from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import COUNTED_MS, Event
 from vizd.diagnosis.verdicts.event_time import event_time_ms
@@ -352,6 +352,12 @@ class WritesMissed(Rule):
                 others = min(self._witness_counts(replica, absence), default=0)
                 if others - absence.own > _FEW_WRITES:
                     yield replica
+
+    def suspects(self) -> Iterator[Suspect]:
+        for replica in self.short_replicas():
+            absence = self._losses.get(replica) or self._absences[replica]
+            detail = f"The writes that {self.cluster.engine_text(replica)} has missed are not applied yet."
+            yield Suspect(subject_of(replica), absence.from_ms, detail)
 
 
 def _is_late(member: Member) -> bool:
