@@ -98,7 +98,7 @@ class AnyPositionTests(Case):
             self.check(place)
 
     def test_windows_that_are_folded_in_several_parts(self) -> None:
-        self.patch(past_states, "MAX_REPLAYED_PAGES", 1)
+        self.patch(past_states, "MAX_REPLAYED_EXCERPTS", 1)
         self.patch(Segment, "MAX_AGE_MS", HOUR_MS)
         self.patch(Segment, "MIN_BLOCKS_RATIO", 10**9)
         self.fill(110)
@@ -285,7 +285,7 @@ class CountingProjection(Projection):
 
 
 class IterationTests(Case):
-    def test_each_piece_of_the_keyframe_and_each_page_has_its_own_iteration(self) -> None:
+    def test_each_piece_of_the_keyframe_and_each_excerpt_has_its_own_iteration(self) -> None:
         self.log.add([window_event("SlotHeat", node=1, slot=slot) for slot in range(200)])
         self.fill(120)
         place = self.log.places()[-1 - 4]
@@ -303,10 +303,10 @@ class IterationTests(Case):
             self.assertLessEqual(self.log.reads - reads, 1)
         self.successResultOf(asked)
         self.assertGreater(windows_behind, 0)
-        self.assertGreaterEqual(taken, len(pieces), "all pieces but the last, and a page")
+        self.assertGreaterEqual(taken, len(pieces), "all pieces but the last, and an excerpt")
         self.assertLessEqual(most, max(keyframe_module.PIECE_ROWS, windows_behind))
 
-    def test_many_windows_after_the_keyframe_are_read_page_by_page(self) -> None:
+    def test_many_windows_after_the_keyframe_are_read_in_excerpts(self) -> None:
         self.patch(Segment, "MAX_AGE_MS", HOUR_MS)
         self.patch(Segment, "MIN_BLOCKS_RATIO", 10**9)
         self.watch(FoldedLog())

@@ -5,7 +5,7 @@ from typing import Any
 
 from tests.support.eventlog.drafts import draft, mark
 from vizd.eventlog import base_log as base
-from vizd.eventlog import pages
+from vizd.eventlog import excerpts
 from vizd.eventlog.window import WindowDraft
 from vizd.events.catalogue import KINDS
 
@@ -44,4 +44,4 @@ def seal_early(patch: Callable[[Any, str, int], Any]) -> None:
     """Lower the limits, so that short tests seal blocks."""
     for name, value in SMALL.items():
         patch(base, name, value)
-    patch(pages, "SCANNED_PER_BLOCK", 2)
+    patch(excerpts, "SCANNED_PER_BLOCK", 2)
