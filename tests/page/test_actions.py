@@ -11,7 +11,7 @@ from selenium.webdriver import Keys
 
 from tests.support.events.decoded import event_json
 from tests.support.page.axe import violations
-from tests.support.page.breaks import HANGS, set_break, visit_with_break
+from tests.support.page.breaks import CUT, FAILS, HANGS, set_break, visit_with_break
 from tests.support.page.case import STOPPED_SERVER, DeadNodeCase, PageTestCase
 from tests.support.page.chromium import Page
 from tests.support.page.on_call import ANA, BEN, BEN_NAME, VIEWER, Night, is_in_sight, sign_in
@@ -56,6 +56,11 @@ window.fetch = (url, options) => {
     return plainFetch(url, options);
 };
 """
+_SEPARATE_INCIDENTS = """
+from vizd.diagnosis.incidents.tracking import related
+related.TOGETHER_MS = related.NOTICED_LATE_MS = 0
+"""
+"""Nodes that die one after the other get their own incidents."""
 
 
 def wait_until_it_can_send(page: Page) -> None:
@@ -267,6 +272,8 @@ class ActionTests(NightCase):
             (f"{path}?severity=warning", "DELETE", {}, 409),
             (f"{path}?severity=bad", "DELETE", {}, 400),
             (f"{path}?note=x", "DELETE", {}, 400),
+            (path, "POST", {"node_count": 0}, 409),
+            (path, "POST", {"stopped_shards": 0}, 409),
             (path, "POST", {"severity": "bad"}, 400),
             (path, "POST", {"replaces": "Ben"}, 400),
             ("/api/silences", "POST", of_node_3 | {"replaces": "gone"}, 409),
@@ -449,6 +456,91 @@ class ChangingIncidentTests(NightCase):
         self.night.ask("/api/nodes/3", "DELETE")
         page.wait_for("it says so", lambda: page.text(STATUS).startswith("The incident has ended"), 60)
         self.assertEqual((page.run(_TYPED), page.find(SUBMIT)[0].get_attribute("aria-disabled")), ("typed", "true"))
+
+
+class FollowingFormTests(NightCase):
+    """Node 3 has died. The death of node 4 stops a shard of node 3 and one of node 2, which merges their incidents."""
+
+    forgiven = NightCase.forgiven + r"|\b409\b|/refused"
+
+    def setUp(self) -> None:
+        self._pages = []
+        names = tuple(f"node-{number}" for number in range(1, 6))
+        replicas = {7: (1, 3, 4), 8: (1, 2, 4)}
+        self.night = Night("--incident-end-s=1", names=names, replicas=replicas, prelude=_SEPARATE_INCIDENTS)
+        self.addCleanup(self.night.close)
+
+    def incident_of(self, node: int) -> dict[str, Any] | None:
+        incidents = self.night.ask("/api/incidents?open=true")["incidents"]
+        return next((each for each in incidents if node in each["nodes"]), None)
+
+    def open_form(self, node: int, broken: tuple[str, ...] = ()) -> Page:
+        self.night.daemon.wait_until(lambda: self.incident_of(node))
+        page = self.open_as(ANA, f"/?incident={self.incident_of(node)['id']}")
+        visit_with_break(page, page.driver.current_url, broken, FAILS)
+        page.shown("#acknowledge").click()
+        return page
+
+    def open_form_and_merge(self, broken: tuple[str, ...] = ()) -> Page:
+        self.night.kill(2)
+        page = self.open_form(2, broken)
+        self.night.kill(4)
+        page.wait_for("the form has the whole", lambda: "2, 3 and 4" in page.text("#action-title"), 20)
+        self.assertIn("It was merged into another incident: Nodes 2, 3 and 4", page.text(STATUS))
+        return page
+
+    def tap_until_it_is_sent(self, page: Page) -> None:
+        """Each verdict that arrives late needs a tap of its own."""
+
+        def tap() -> bool:
+            page.run("document.querySelector('#action[open] form')?.requestSubmit()")
+            return page.text("#notice").startswith("Acknowledged.")
+
+        page.wait_for("a later tap is sent", tap, 20)
+        self.assertEqual(self.night.acknowledgement()["by"], "Ana")
+
+    def test_a_form_follows_a_merge_beyond_the_next_load_to_its_end_and_not_to_a_second_outage(self) -> None:
+        page = self.open_form_and_merge()
+        loads = page.count_requests("api/incidents")
+        set_break(page, ["SOCKET"], CUT)
+        set_break(page)
+        page.wait_for("a new stream has loaded the incidents", lambda: page.count_requests("api/incidents") > loads)
+        for node in (2, 3, 4):
+            self.night.revive(node)
+        self.night.elect_leaders(term=2)
+        page.wait_for("it has ended", lambda: page.text(STATUS).startswith("The incident has ended"), 30)
+        self.night.kill(5)
+        page.wait_for("there is a second outage", lambda: "Node 5" in page.part("headline"))
+        self.assertEqual(page.find(SUBMIT)[0].get_attribute("aria-disabled"), "true")
+
+    def test_a_page_that_polls_finds_the_merge_and_a_later_tap_acknowledges_the_whole(self) -> None:
+        page = self.open_form_and_merge(broken=("SOCKET",))
+        page.press(Keys.ENTER)
+        wait_until_it_can_send(page)
+        self.assertIsNone(self.night.acknowledgement())
+        self.tap_until_it_is_sent(page)
+
+    def test_shards_that_stop_outside_of_the_incident_are_in_the_form_and_need_another_tap(self) -> None:
+        page = self.open_form(3)
+        self.night.kill(5)
+        page.wait_for("the headline has them", lambda: "2 take no writes" in page.part("second"), 30)
+        self.assertIn("2 take no writes", page.text("#action-stopped"))
+        page.press(Keys.ENTER)
+        self.assertIn("More shards have stopped", page.text(STATUS))
+        self.assertIsNone(self.night.acknowledgement())
+
+    def test_the_daemon_refuses_a_tap_of_a_page_that_is_behind_and_the_form_then_shows_why(self) -> None:
+        page = self.open_form(3)
+        set_break(page, ["POST"], HANGS)
+        page.press(Keys.ENTER)
+        self.night.kill(5)
+        self.night.daemon.wait_until(
+            lambda: self.night.ask("/api/incidents")["summary"]["shards"]["without_writes"] > 1
+        )
+        set_break(page)
+        page.wait_for("it says why", lambda: "Not done, because of a change: More shards" in page.text(STATUS), 20)
+        self.assertIsNone(self.night.acknowledgement())
+        self.tap_until_it_is_sent(page)
 
 
 class ManyNodesTests(NightCase):

@@ -92,7 +92,11 @@ interface RowSource {
 }
 /** What an operator can do. Its functions read what the user has entered into its `fields`. */
 type Action = {
-  title: string;
+  title(): string;
+  /** The id that its incident had when the form opened; undefined if it is about none. */
+  incidentId?: string;
+  /** A sentence about the shards that have stopped, if the action may cover them; else empty. */
+  stopped?(): string;
   /** The text of the button that sends it. */
   verb: string;
   /** Whether it ends an earlier action. */

@@ -9,10 +9,17 @@ from msgspec import UNSET, UnsetType
 
 from vizd.actions.errors import ActionError, Reason
 from vizd.diagnosis.findings.finding import SEVERITIES
-from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.incident import Incident, Summary
 from vizd.state.silences import Silence
 
-__all__ = ["check_acknowledgement", "check_own_silence", "check_severity", "check_worsening"]
+__all__ = [
+    "check_acknowledgement",
+    "check_node_count",
+    "check_own_silence",
+    "check_severity",
+    "check_stopped_shards",
+    "check_worsening",
+]
 
 
 def check_acknowledgement(incident: Incident, expected_ms: int | UnsetType | None) -> None:
@@ -46,6 +53,19 @@ def check_severity(incidents: Sequence[Incident], expected: str | UnsetType | No
     worst = min((incident.severity for incident in incidents), key=SEVERITIES.index, default=None)
     if worst != expected:
         raise ActionError(Reason.CONFLICT, f"the severity is {worst} by now" if worst else "no incident is open")
+
+
+def check_node_count(incident: Incident, seen_count: int | UnsetType) -> None:
+    """Raise ``ActionError`` if an incident is about more nodes than this, as after a merge."""
+    if seen_count is not UNSET and len(incident.nodes) > seen_count:
+        raise ActionError(Reason.CONFLICT, "the incident has more nodes by now")
+
+
+def check_stopped_shards(summary: Summary, seen_count: int | UnsetType) -> None:
+    """Raise ``ActionError`` if more shards of the cluster than this take no writes, or are at risk."""
+    stopped_count = summary.shards["without_writes"] + summary.shards.get("at_risk", 0)
+    if seen_count is not UNSET and stopped_count > seen_count:
+        raise ActionError(Reason.CONFLICT, "more shards have stopped by now")
 
 
 def check_worsening(incidents: Iterable[Incident], seen_ms: int | UnsetType | None) -> None:

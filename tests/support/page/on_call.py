@@ -41,11 +41,20 @@ return [top + 2, bottom - 2].every(y => element.contains(document.elementFromPoi
 class Night:
     """Three nodes, of which the third has died. It runs until ``close``, or the end of the process.
 
+    :param replicas: the nodes of each further shard, the leader first. Each node also leads the shard with its number.
+    :param prelude: see ``Daemon``.
     :ivar operators: the daemon's file of operators.
     :ivar link: the path and query of a notification's link.
     """
 
-    def __init__(self, *options: str, names: tuple[str, ...] = LONG_NAMES, is_reading_open: bool = False) -> None:
+    def __init__(
+        self,
+        *options: str,
+        names: tuple[str, ...] = LONG_NAMES,
+        is_reading_open: bool = False,
+        replicas: dict[int, tuple[int, ...]] | None = None,
+        prelude: str = "",
+    ) -> None:
         self._stack = ExitStack()
         atexit.register(self.close)
         folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory()))
@@ -56,11 +65,13 @@ class Night:
             for option, token in (("token-file", VIEWER), ("publish-token-file", _OF_NODES)):
                 (folder / option).write_text(f"{token}\n")
                 options += (f"--{option}={folder / option}",)
-        self.daemon = Daemon(*options)
+        self.daemon = Daemon(*options, prelude=prelude)
         self._stack.callback(self.daemon.kill)
 
         self._names = names
         self._nodes = {number: self._start_node(number, name) for number, name in enumerate(names, 1)}
+        self._replicas = replicas or {}
+        self.elect_leaders(term=1)
         self.kill(3)
         self.daemon.wait_until(lambda: any(each["shards"] for each in self.ask("/api/incidents")["incidents"]))
         self.incident_id = self.ask("/api/incidents")["incidents"][0]["id"]
@@ -77,6 +88,13 @@ class Night:
         now_ms = time.time_ns() // 1_000_000
         node.emit_all(event_of(event | {"ts": now_ms}) for event in events)
         assert node.flush(PATIENCE_S), node.stats
+
+    def elect_leaders(self, term: int) -> None:
+        """Let all replicas of the further shards report, and the first one of each win an election."""
+        for shard, numbers in self._replicas.items():
+            for number in numbers:
+                self._tell(self._nodes[number], event_json("Wal.Fsync", number, shard, node=number))
+            self._tell(self._nodes[numbers[0]], elected(shard, numbers[0], term))
 
     def kill(self, number: int) -> None:
         """End a node, and let node 1 confirm it as dead."""

@@ -1,6 +1,6 @@
 /**
- * The dialog in which an operator confirms an action, and learns its result. Its content is made once, when it opens,
- * so new data neither closes nor moves it.
+ * The dialog in which an operator confirms an action, and learns its result. Its fields are made once, when it opens,
+ * so new data neither closes it nor resets them. Its texts follow the subject of the action.
  */
 import { ApiError, act } from "../net/api.js";
 import { token } from "../net/token.js";
@@ -27,6 +27,8 @@ export class ActionForm {
   #confirmed = "";
   #isReading = false;
   /** The parts of the open form. */
+  #title;
+  #stopped;
   #effect;
   #submit;
   #cancel;
@@ -37,6 +39,11 @@ export class ActionForm {
     this.page = page;
     // The result would have no place. The wait is limited, as for each request.
     this.#dialog.addEventListener("cancel", (event) => this.#isSending && event.preventDefault());
+  }
+
+  /** The id of the incident for which the form was opened; undefined if it is closed, or about none. */
+  get incidentId() {
+    return this.#dialog.open ? this.#action.incidentId : undefined;
   }
 
   open(/** @type {Action} */ action) {
@@ -55,6 +62,8 @@ export class ActionForm {
     this.#seen = action.look?.();
     this.#confirmed = "";
     this.page.fetches.onCall.refreshSilences();
+    this.#title = element("h2", "", { id: "action-title", tabindex: -1 });
+    this.#stopped = element("p.red", "", { id: "action-stopped" });
     this.#effect = element("p.text", "", { id: "action-effect" });
     this.#submit = element("button.button", action.verb, { type: "submit", "aria-describedby": "action-effect" });
     // A double tap must not both confirm a change and send the action.
@@ -63,7 +72,8 @@ export class ActionForm {
     this.#signIn = onClick(element("button.button", "Sign in"), () => this.page.liveStream.prompt.open());
     this.#status = element("p.amber", "", { role: "alert" });
     const form = element("form", [
-      element("h2", action.title, { id: "action-title", tabindex: -1 }),
+      this.#title,
+      this.#stopped,
       this.page.isPast && element("p", "The page shows the past, but this applies to the present."),
       ...action.fields,
       this.#effect,
@@ -92,6 +102,8 @@ export class ActionForm {
     status = this.#gone ?? status;
     if (page.isStale) status += " Nothing can be sent until the page has current data.";
     setText(this.#status, this.#isSending ? "Waiting for the daemon." : status.trim());
+    setText(this.#title, this.#action.title());
+    setText(this.#stopped, this.#action.stopped?.() ?? "");
     setText(this.#effect, this.#action.effect());
     // A button that is `disabled` would lose the focus.
     setAttribute(this.#submit, "aria-disabled", !this.#canSend);

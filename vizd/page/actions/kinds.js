@@ -1,5 +1,7 @@
 /** The actions of an operator. Each function returns the `Action` that `ActionForm` shows and sends. */
 import { worstSeverity } from "../data/incidents.js";
+import { countStakes } from "../data/stake.js";
+import { writesText } from "../text/counts.js";
 import { HOUR_MS, formatCount, formatDuration } from "../text/numbers.js";
 import { acknowledgementText, silenceText, zonedText } from "../text/on-call.js";
 import { element, setAttribute, setPieces } from "../ui/dom.js";
@@ -53,23 +55,45 @@ function worsening(seen, now) {
   const worsenedMs = lastWorsened(now);
   if (worsenedMs <= lastWorsened(seen)) return "";
   const { title, rest } = now.find(({ worsened_ms }) => worsened_ms === worsenedMs);
-  return `It has become worse: ${title} ${rest ?? ""}`.trim();
+  return joined("It has become worse:", title, rest);
 }
 
 const joined = (...sentences) => sentences.filter(Boolean).join(" ");
 
+/** A sentence if an incident covers more faults than its earlier version `seen`; else an empty string. */
+function growth(seen, now) {
+  if (now.id !== seen.id) return joined("It was merged into another incident:", now.title, now.rest);
+  // A node can join an incident without making it worse, as when another incident is merged into it.
+  const ofNodes = now.nodes.length > seen.nodes.length ? joined("It has more nodes:", now.title, now.rest) : "";
+  return worsening([seen], [now]) || ofNodes;
+}
+
+/** How many shards take no writes now, or probably none. */
+function countStopped(/** @type {Page} */ { store }) {
+  const { summary } = store.incidents;
+  if (!summary) return 0;
+  const { no, risk } = countStakes(summary);
+  return no + risk;
+}
+
 /** What the actions on an acknowledgement share. They follow the incident while their form is open. */
 function acknowledgementParts(/** @type {Page} */ { store, time }, opened) {
-  const look = () => store.incidents.follow(opened.id) ?? opened;
+  const present = () => store.incidents.follow(opened.id);
+  let lastKnown = opened;
+  const look = () => (lastKnown = present() ?? lastKnown);
   const madeAt = ({ acknowledgement }) => acknowledgement?.at_ms ?? null;
   /** Who has acknowledged it now, without a full stop; undefined if nobody has. */
   const describe = () => look().acknowledgement && acknowledgementText(look().acknowledgement, time.now);
   const changeSince = (seen) => {
     const isOther = madeAt(seen) !== madeAt(look());
     const ofAcknowledgement = isOther ? `${describe() ?? "The acknowledgement has ended"}.` : "";
-    return joined(ofAcknowledgement, worsening([seen], [look()]), severityChange(seen.severity, look().severity));
+    return joined(ofAcknowledgement, growth(seen, look()), severityChange(seen.severity, look().severity));
   };
-  const gone = () => (look().open ? undefined : "The incident has ended, and has no reminders any more.");
+  const gone = () => {
+    if (!look().open) return "The incident has ended, and has no reminders any more.";
+    // `OnCallFetch` then asks whether it was merged.
+    return present() ? undefined : "The daemon no longer lists this incident.";
+  };
   /** The fields with which the daemon checks that the page is not behind. */
   const expected = () => ({ replaces: madeAt(look()), severity: look().severity });
   return { look, describe, changeSince, gone, expected };
@@ -80,20 +104,32 @@ export function acknowledge(/** @type {Page} */ page, incident) {
   const { fields, text, isTooLong, durationMs, until } = commonFields(page, 24, "Note");
   const { look, describe, changeSince, gone, expected } = acknowledgementParts(page, incident);
   const stillPages = `It still pages if it becomes worse.${existingSilences(page)}`;
+  const writes = () => writesText(page.store.incidents.summary);
   return {
-    title: `Acknowledge: ${incident.title}`,
+    title: () => `Acknowledge: ${look().title}`,
+    incidentId: incident.id,
     verb: "Acknowledge",
     fields,
-    look,
-    changeSince,
+    // The summary counts a stopped shard seconds before an incident has it. An acknowledgement would already cover it.
+    look: () => ({ incident: look(), stoppedCount: countStopped(page) }),
+    changeSince(seen) {
+      const ofShards = countStopped(page) > seen.stoppedCount ? `More shards have stopped: ${writes()}.` : "";
+      return joined(changeSince(seen.incident), ofShards);
+    },
     gone,
+    stopped: () => (countStopped(page) && !page.isSummaryStale ? `In the cluster, ${writes()}.` : ""),
     effect() {
       const replaced = describe() ? `This replaces: ${describe()}. ` : "";
       return `${replaced}${until()}, its reminders stop. ${stillPages} ${ABOUT_PAGERS}`;
     },
     request() {
       if (isTooLong()) return undefined;
-      const seen = { ...expected(), worsened_ms: lastWorsened([look()]) };
+      const seen = {
+        ...expected(),
+        worsened_ms: lastWorsened([look()]),
+        node_count: look().nodes.length,
+        stopped_shards: countStopped(page),
+      };
       return ["POST", acknowledgementPath(incident), { note: text.value, duration_ms: durationMs(), ...seen }];
     },
     result: () => `Acknowledged. ${ABOUT_PAGERS}`,
@@ -105,7 +141,8 @@ export function withdraw(/** @type {Page} */ page, incident) {
   const { look, describe, changeSince, gone, expected } = acknowledgementParts(page, incident);
   const effect = `The daemon sends reminders of this incident again.${existingSilences(page)}`;
   return {
-    title: "Withdraw the acknowledgement",
+    title: () => "Withdraw the acknowledgement",
+    incidentId: incident.id,
     verb: "Withdraw",
     isUndo: true,
     fields: [],
@@ -170,7 +207,7 @@ export function silence(/** @type {Page} */ page, chosenIds) {
   const describe = ({ until_ms, reason }) =>
     `your silence until ${zonedText(until_ms, page.time.now)}${reason ? ` (${reason})` : ""}`;
   return {
-    title: "Silence notifications",
+    title: () => "Silence notifications",
     verb: "Silence",
     fields: [...choiceFields, ...fields],
     look,
@@ -221,7 +258,7 @@ export function endSilence(/** @type {Page} */ page, opened) {
   const describe = (each) => `${silenceText(each, page.time.now, each.isPlanned)}.`;
   const effect = "The notifications of open incidents that only this silence holds back are then sent.";
   return {
-    title: "End the silence",
+    title: () => "End the silence",
     verb: "End",
     isUndo: true,
     fields: [],

@@ -23,7 +23,7 @@ export class Incidents {
   archivedQuery = undefined;
   /** Whether the daemon has answered which incidents its log has, since the stream last missed any. */
   isLoaded = false;
-  /** By the id of an incident that was merged, the id of the one that it has joined. */
+  /** By the id of an incident that was merged, the id of the one that it has joined. No list of the daemon has these. */
   #joined = new Map();
   /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
   #updatesByRequest = new Set();
@@ -37,6 +37,7 @@ export class Incidents {
 
   clear() {
     this.byId = new Map();
+    this.#joined = new Map();
     this.isLoaded = false;
     this.summary = undefined;
     this.#answeredAt = undefined;
@@ -63,8 +64,7 @@ export class Incidents {
       const prefersStream = isStreamCurrent && answered.open;
       return prefersStream ? (known.get(answered.id) ?? answered) : answered;
     };
-    // An incident with `part_of` was merged into another one.
-    this.#joined = new Map(incidents.filter(({ part_of }) => part_of).map(({ id, part_of }) => [id, part_of]));
+    for (const incident of incidents) this.#noteMerge(incident);
     const separate = incidents.filter((incident) => !incident.part_of);
     this.byId = new Map(separate.map((incident) => [incident.id, versionToKeep(incident)]));
     for (const incident of updates.values()) this.update(incident);
@@ -101,10 +101,18 @@ export class Incidents {
   /** Take one incident, or a newer version of it. */
   update(incident) {
     for (const updates of this.#updatesByRequest) updates.set(incident.id, incident);
-    if (incident.part_of) this.#joined.set(incident.id, incident.part_of);
+    this.#noteMerge(incident);
     if (incident.part_of) this.byId.delete(incident.id);
     else this.byId.set(incident.id, incident);
     if (this.byId.size > MAX_INCIDENTS) this.#dropOldest();
+  }
+
+  /** An incident with `part_of` was merged into another one. */
+  #noteMerge({ id, part_of: wholeId }) {
+    if (!wholeId) return;
+    this.#joined.set(id, wholeId);
+    const [oldestId] = this.#joined.keys();
+    if (this.#joined.size > MAX_INCIDENTS) this.#joined.delete(oldestId);
   }
 
   /** Drop the oldest incident that has ended; if all are open, the oldest of those. */
@@ -120,11 +128,16 @@ export class Incidents {
 
   /** As `get`, but the id of a merged incident means the one that it has joined. */
   follow(id) {
+    return this.get(this.wholeIdOf(id));
+  }
+
+  /** The id of the incident that contains this one, as far as the page knows; its own if it was not merged. */
+  wholeIdOf(id) {
     let current = id;
     // The limit is for a damaged file, whose merges may form a circle.
     for (let left = this.#joined.size; left > 0 && this.#joined.has(current); left--)
       current = this.#joined.get(current);
-    return this.get(current);
+    return current;
   }
 
   /** All of them, the newest first. */

@@ -1,4 +1,4 @@
-/** Fetches who is signed in, and the active and planned silences. */
+/** Fetches who is signed in, the active and planned silences, and what has become of the incident of a form. */
 import { LIVE_PAGE } from "../frame/archive.js";
 import { ApiError, get, identify } from "./api.js";
 import { token } from "./token.js";
@@ -7,6 +7,8 @@ import { token } from "./token.js";
 const OPERATOR_EVERY_MS = 60_000;
 /** The stream reports the active silences at once, but not the planned ones. */
 const SILENCES_EVERY_MS = 10_000;
+/** The incident of a form is requested at once when the page loses it, and then at this interval. */
+const SUBJECT_EVERY_MS = 2_000;
 
 export class OnCallFetch {
   /** The last answer about the caller, and the token that it is about. */
@@ -31,11 +33,27 @@ export class OnCallFetch {
     const { schedule } = this;
     const { time, store, isArchive } = this.page;
     schedule.runIfDue("operator", OPERATOR_EVERY_MS, () => this.#fetchOperator());
+    this.#findSubjectIfLost();
     if (time.file || isArchive || schedule.isRunning("silences")) return;
     const activeIds = String(store.incidents.summary?.silences?.map(({ id }) => id));
     const run = activeIds === this.#activeIds ? "runIfDue" : "run";
     this.#activeIds = activeIds;
     schedule[run]("silences", SILENCES_EVERY_MS, () => this.#fetchSilences());
+  }
+
+  /** Only the stream reports a merge. A page that polls, or has missed that message, just lacks the incident. */
+  #findSubjectIfLost() {
+    const { incidents } = this.page.store;
+    const openedId = this.page.scene?.onCall.form.incidentId;
+    if (openedId === undefined || incidents.follow(openedId)) return;
+    const lostId = incidents.wholeIdOf(openedId);
+    this.schedule.runIfDue("subject", SUBJECT_EVERY_MS, () => this.#fetchMerge(lostId));
+  }
+
+  async #fetchMerge(id) {
+    const { incident } = await get(`api/incidents/${id}`);
+    if (incident?.part_of) this.page.store.incidents.update(incident);
+    this.page.changed();
   }
 
   /** Take a silence that this page has begun. Otherwise the next form could open without it, and report a change. */

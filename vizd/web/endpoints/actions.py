@@ -35,7 +35,14 @@ from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_json
 from vizd.web.endpoints.incidents import ID, find_incident
-from vizd.web.expectations import check_acknowledgement, check_own_silence, check_severity, check_worsening
+from vizd.web.expectations import (
+    check_acknowledgement,
+    check_node_count,
+    check_own_silence,
+    check_severity,
+    check_stopped_shards,
+    check_worsening,
+)
 from vizd.web.parts import DaemonParts
 from vizd.web.query import choice, number
 
@@ -225,9 +232,9 @@ class _ExpectingBody(Body):
         incident = None if open_id is None else parts.incidents.get(open_id)
         # The action itself refuses one that has ended.
         if incident is not None:
-            self._check_open(incident)
+            self._check_open(parts, incident)
 
-    def _check_open(self, incident: Incident) -> None:
+    def _check_open(self, parts: DaemonParts, incident: Incident) -> None:
         check_acknowledgement(incident, self.replaces)
         check_severity([incident], self.severity)
 
@@ -236,10 +243,14 @@ class _AcknowledgementBody(_ExpectingBody):
     note: str = ""
     duration_ms: int = DEFAULT_DURATION_MS
     worsened_ms: int | msgspec.UnsetType | None = msgspec.UNSET
+    node_count: int | msgspec.UnsetType = msgspec.UNSET
+    stopped_shards: int | msgspec.UnsetType = msgspec.UNSET
 
-    def _check_open(self, incident: Incident) -> None:
-        super()._check_open(incident)
+    def _check_open(self, parts: DaemonParts, incident: Incident) -> None:
+        super()._check_open(parts, incident)
         check_worsening([incident], self.worsened_ms)
+        check_node_count(incident, self.node_count)
+        check_stopped_shards(parts.incidents.summary(), self.stopped_shards)
 
 
 class AcknowledgeEndpoint(ActionEndpoint):
@@ -258,6 +269,10 @@ class AcknowledgeEndpoint(ActionEndpoint):
                 "duration_ms": _DURATION | {"default": DEFAULT_DURATION_MS},
                 **_EXPECTED_OF_INCIDENT,
                 "worsened_ms": with_description(_WORSENED, "refuse if the incident has a later one"),
+                "node_count": with_description(integer(), "refuse if the incident has more `nodes`"),
+                "stopped_shards": with_description(
+                    integer(), "refuse if the summary has more shards `without_writes` and `at_risk`"
+                ),
             },
         ),
         schemas=_schemas(Acknowledgement),
