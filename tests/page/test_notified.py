@@ -1,5 +1,6 @@
 """What the story of an incident and the wall say about pages."""
 
+import re
 from pathlib import Path
 
 from tests.support.events.decoded import event_json
@@ -12,11 +13,17 @@ from vizd.diagnosis.deliveries import failures
 from vizd.diagnosis.notify import dispatcher
 failures._FAILING_AFTER_MS, dispatcher._CATCH_UP_S = 500, 0.1
 """
+_RARE_RETRIES = """
+from vizd.diagnosis.notify import pace
+pace._FIRST_RETRY_S = pace.MAX_RETRY_S
+"""
 _CLOCK = r"\d\d:\d\d:\d\d"
 
 
-class NotifiedTests(PageTestCase):
+class NotifiedCase(PageTestCase):
     """Of three nodes, the third has died. The first receiver has taken that page, and the second has not."""
+
+    prelude = _QUICK_FAILURES
 
     def start_daemon(self, *options: str) -> Daemon:
         self.pager, self.chat = Webhook(200), Webhook(401)
@@ -24,7 +31,7 @@ class NotifiedTests(PageTestCase):
             self.addCleanup(webhook.close)
         path = Path(self.mktemp()).absolute()
         path.write_text(f'"<b>Pager</b>" = {self.pager.url}\n{self.chat.url}')
-        daemon = Daemon(f"--notify-file={path}", f"--data-dir={path}.data", prelude=_QUICK_FAILURES)
+        daemon = Daemon(f"--notify-file={path}", f"--data-dir={path}.data", "--incident-end-s=1", prelude=self.prelude)
         self.addCleanup(daemon.kill)
         return daemon
 
@@ -41,6 +48,39 @@ class NotifiedTests(PageTestCase):
         self.nodes[number].close(PATIENCE_S)
         self.tell(self.nodes[1], event_json("Swim.Confirm", node=number))
 
+    def revive(self, number: int) -> None:
+        self.nodes[number] = self.connect(number, f"node-{number}")
+        self.tell(self.nodes[number], alive(number), event_json("Wal.Fsync", number, 7, node=number))
+        self.tell(self.nodes[1], alive(number), elected(7, 1, term=10 + number))
+
+
+class NotifiedTests(NotifiedCase):
+    def paged_titles(self) -> list[str]:
+        """The first receiver also gets a warning about the second."""
+        return [title for title in self.pager.titles(1) if title.startswith("CRITICAL")]
+
+    def test_the_story_keeps_the_title_that_failed_and_names_the_one_that_was_sent_instead(self) -> None:
+        self.pager.status = 503
+        self.kill(2)
+        self.daemon.wait_until(lambda: len(self.paged_titles()) > 1)
+        failed_title = self.paged_titles()[1]
+        page = self.open()
+        self.revive(2)
+        page.wait_for("a retry has another title", lambda: self.paged_titles()[-1] != failed_title, 30)
+        self.pager.status = 200
+        page.wait_for("one was delivered", lambda: re.search("instead|late,", page.text(".notified")), 30)
+        sent_title = self.paged_titles()[-1]
+        instead = rf"“{re.escape(failed_title)}” A later one reached <b>Pager</b> instead, at {_CLOCK}: "
+        self.assertRegex(page.text(".notified"), rf"{instead}“{re.escape(sent_title)}”")
+
+    def test_the_story_says_that_the_end_has_failed(self) -> None:
+        [incident] = self.daemon.get("/api/incidents")[1]["incidents"]
+        page = self.open(f"/?incident={incident['id']}")
+        self.pager.status = 503
+        self.revive(3)
+        failed = "The message about the end has not reached <b>Pager</b>"
+        page.wait_for("the story has it", lambda: failed in page.text(".notified"), 30)
+
     def test_the_story_says_which_page_has_failed_and_then_that_it_came_late(self) -> None:
         self.pager.status = 503
         self.kill(2)
@@ -56,8 +96,13 @@ class NotifiedTests(PageTestCase):
         page.wait_for("it came late", lambda: "reached <b>Pager</b> late" in page.text(".notified"))
         self.assertRegex(page.text(".notified"), rf"{paged}.*late, at {_CLOCK} {about_outage}")
 
-    def test_the_wall_warns_of_a_failing_receiver(self) -> None:
-        self.daemon.wait_until(lambda: self.daemon.get("/health")[1]["status"] == "degraded")
+
+class RareRetryTests(NotifiedCase):
+    prelude = _QUICK_FAILURES + _RARE_RETRIES
+
+    def test_the_wall_warns_of_a_failing_receiver_before_the_next_attempt(self) -> None:
+        self.daemon.wait_until(lambda: self.daemon.get("/health")[1]["status"] == "degraded", 20)
+        self.assertEqual(len(self.chat.posts), 1)
         page = self.open("/?wall")
         page.wait_for("it has the incident", lambda: "Node 3 died" in page.text("#wall h1"))
         warning = page.wait_for("it warns", lambda: page.text("#wall footer .amber"))

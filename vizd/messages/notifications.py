@@ -48,6 +48,7 @@ class Notification(TypedDict):
     reason: Annotated[str | None, "why it has failed, or was held back"]
     attempts: Annotated[int, "the number of requests"]
     failed_ms: NotRequired[Annotated[Ms, "only if a retry has sent it: when it first failed"]]
+    failed_title: NotRequired[Annotated[str, "only if that retry had another title: the one that first failed"]]
     part_of: NotRequired[Annotated[str, "only if it differs, as after a merge: the id in `/api/incidents`"]]
     is_below_critical: NotRequired[Annotated[bool, "only if true: the title has the severity `warning` or `info`"]]
 

@@ -58,6 +58,23 @@ class HistoryTests(SynchronousTestCase):
         self.assertEqual(len(rows(cluster.exported(to_ms=back_ms - 5_000))), 2)
         self.assertEqual(page_cells(answer_about_one(cluster)["notifications"])["pages"], 1)
 
+    def test_an_item_keeps_the_title_that_first_failed(self) -> None:
+        cluster = PagedCluster(PAGER)
+        cluster.errors[PAGER] = REFUSED
+        cluster.lose(2)
+        cluster.run(10)
+        cluster.lose(3)
+        cluster.run(10)
+        [failed] = answer_about_one(cluster)["notifications"]
+        self.assertEqual(failed["title"], "CRITICAL: Node 2 died.")
+        cluster.errors.clear()
+        cluster.run(50)
+        sent = answer_about_one(cluster)["notifications"][0]
+        self.assertEqual(sent["failed_title"], failed["title"])
+        self.assertIn("Nodes 2 and 3", sent["title"])
+        report = cluster.served().get(f"/api/incidents/{cluster.one().id}/report").body.decode()
+        self.assertRegex(report, r"It came late: the first attempt failed .+ earlier\. .+ instead of: .*Node 2 died")
+
     def test_the_retries_for_one_of_several_recipients_are_no_further_page(self) -> None:
         cluster = PagedCluster(CHAT)
         cluster.errors[CHAT] = ONE_REFUSED

@@ -77,4 +77,7 @@ def _row(item: Notification, shared_names: set[str]) -> list[str]:
         result += f" ({item['attempts']:,} attempts)"
     if item["reason"]:
         result += f": {item['reason']}"
-    return [time_text(item["at_ms"]), item["incident"] or "-", item["kind"], receiver, result, item["title"]]
+    title = item["title"]
+    if "failed_title" in item:
+        title += f" (sent instead of: {item['failed_title']})"
+    return [time_text(item["at_ms"]), item["incident"] or "-", item["kind"], receiver, result, title]

@@ -13,6 +13,10 @@ __all__ = ["DueReport", "Failure", "Failures"]
 
 _FAILING_AFTER_MS = 30_000
 """A shorter series of failures is a restart or a brief overload of the service."""
+_RETRY_GRACE_MS = 3_000
+"""The usual retry comes 31 s after the first failure. Its result counts if it arrives this soon after the 30 s."""
+_RETRY_WITHIN_MS = 80_000
+"""The longest pause before a retry, and its timeout. If no result has followed by then, no daemon tries any more."""
 _PAGE_OVERDUE_MS = 120_000
 """After this time without any pager, somebody has to be woken in another way."""
 _CALM_MS = 3_600_000
@@ -48,7 +52,13 @@ class Failure(msgspec.Struct, frozen=True):
 
     def is_problem(self, now_ms: int) -> bool:
         """Return whether the receiver counts as failing."""
-        return self.lasts(now_ms) and min(now_ms, self.until_ms) - self.since_ms >= _FAILING_AFTER_MS
+        if not self.lasts(now_ms):
+            return False
+        has_failed_long = min(now_ms, self.until_ms) - self.since_ms >= _FAILING_AFTER_MS
+        # The next result can be a minute away. A page that nobody has got must not stay unnoticed for so long.
+        awaits_retry = bool(self.page_ids) and now_ms - self.until_ms <= _RETRY_WITHIN_MS
+        is_overdue = now_ms - self.since_ms >= _FAILING_AFTER_MS + _RETRY_GRACE_MS
+        return has_failed_long or (awaits_retry and is_overdue)
 
 
 class _Told(msgspec.Struct, frozen=True):

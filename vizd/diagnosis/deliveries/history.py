@@ -7,7 +7,7 @@ from typing import NamedTuple
 import msgspec
 
 from vizd.eventlog.deliveries import Delivery, Subject
-from vizd.messages.notifications import FAILED, HELD, PAGE, SENT, Notification
+from vizd.messages.notifications import FAILED, HELD, PAGE, SENT, Notification, is_below_critical
 
 __all__ = ["History", "Row", "Thread"]
 
@@ -155,9 +155,15 @@ def _continued(earlier: Notification, later: Notification, *, is_copy: bool) -> 
     if earlier["result"] != FAILED or later["result"] == HELD:
         return None
     attempts = earlier["attempts"] + 1
+    # A retry describes the incident as it is by then, so it can have another title.
+    failed_title = earlier["title"]
     if later["result"] == SENT:
-        return {**later, "failed_ms": earlier["at_ms"], "attempts": attempts}
-    return {**later, "at_ms": earlier["at_ms"], "attempts": attempts}
+        sent: Notification = {**later, "failed_ms": earlier["at_ms"], "attempts": attempts}
+        return sent if later["title"] == failed_title else {**sent, "failed_title": failed_title}
+    # The title of a warning must not hide that a critical page has failed.
+    if is_below_critical(failed_title) and not is_below_critical(later["title"]):
+        return None
+    return {**later, "at_ms": earlier["at_ms"], "title": failed_title, "attempts": attempts}
 
 
 def _least_needed(incident_id: str | None, rows: list[Row]) -> int:

@@ -1,4 +1,4 @@
-/** A paragraph in the story of an incident: who was paged when, and which pages have failed or came late. */
+/** A paragraph in the story of an incident: who was paged when, and which pages and ends have failed or came late. */
 import { Latest, Refresh } from "../net/requests.js";
 import { formatClock } from "../text/clocks.js";
 import { add, setHidden, setPieces } from "../ui/dom.js";
@@ -59,7 +59,8 @@ export function piecesOf({ notifications, remark, not_recorded: notRecorded }) {
     ["", sentence("A page was held back by", reasons(isPage))],
     ["", sentence("A message was held back by", reasons(isMessage))],
     ["", remark ?? ""],
-    ...troublePieces(pages),
+    // A pager keeps its alert open until it gets the end.
+    ...troublePieces(notifications.filter(({ kind }) => ["page", "end"].includes(kind))),
   ];
   return pieces.filter(([, text]) => text);
 }
@@ -69,6 +70,9 @@ const grouped = (items, keyOf) =>
   [...new Set(items.map(keyOf))].map((key) => items.filter((item) => keyOf(item) === key));
 
 const isLate = (item) => item.failed_ms !== undefined;
+/** A retry can have another title than the message that has failed. That one has then never arrived. */
+const isReplaced = (item) => item.failed_title !== undefined;
+const firstTitleOf = (item) => item.failed_title ?? item.title;
 /** A page that was sent has a reason if only some recipients of its receiver have got it. */
 const isPartial = (item) => item.result === "sent" && Boolean(item.reason);
 const isTroubled = (item) => item.result === "failed" || isLate(item) || isPartial(item);
@@ -81,23 +85,33 @@ function arrivalsText(items) {
   return items.length > 1 ? `${receiver} at ${first} and ${last}` : `${receiver} at ${first}`;
 }
 
-/** For each of the newest pages that have failed or came late: what has happened at which receiver, and its title. */
-function troublePieces(pages) {
-  const byTitle = grouped(pages.filter(isTroubled), (item) => item.title);
+/** For each of the newest messages that have failed or came late: what has happened at which receiver, and its title. */
+function troublePieces(messages) {
+  const byTitle = grouped(messages.filter(isTroubled), firstTitleOf);
   const pieces = byTitle.slice(-MAX_TROUBLED).flatMap((items) => {
-    const { title, is_below_critical: isMessage } = items[0];
+    const [first] = items;
     const outcomes = items.map(troubleText).join(", and ");
     return [
-      ["amber", `A ${isMessage ? "message" : "page"} ${outcomes}: `],
-      ["", `“${title}” `],
+      ["amber", `${subjectText(first)} ${outcomes}: `],
+      ["", `“${firstTitleOf(first)}” `],
+      ...items.filter(isReplaced).map((item) => ["", replacementText(item)]),
     ];
   });
   const moreCount = byTitle.length - MAX_TROUBLED;
   return moreCount > 0 ? [...pieces, ["amber", `Earlier ones that failed or came late: ${moreCount}.`]] : pieces;
 }
 
+function subjectText({ kind, is_below_critical: isMessage }) {
+  if (kind === "end") return "The message about the end";
+  return isMessage ? "A message" : "A page";
+}
+
+const replacementText = ({ receiver, at_ms, title }) =>
+  `A later one reached ${receiver} instead, at ${formatClock(at_ms)}: “${title}” `;
+
 function troubleText(item) {
   const clock = formatClock(item.at_ms);
+  if (isReplaced(item)) return `has not reached ${item.receiver} (first tried at ${formatClock(item.failed_ms)})`;
   if (isPartial(item)) return `reached only some recipients of ${item.receiver}, at ${clock}`;
   if (!isLate(item)) return `has not reached ${item.receiver} (first tried at ${clock})`;
   return `reached ${item.receiver} late, at ${clock} (first tried at ${formatClock(item.failed_ms)})`;

@@ -153,7 +153,19 @@ def _notification_text(item: Notification) -> str:
     if item["result"] == HELD:
         return f"{subject} was held back by {item['reason']}."
     reason = f": {item['reason']}" if item["reason"] else ""
-    return f"{subject} {'was sent' if item['result'] == SENT else 'failed'}{attempts}{reason}."
+    outcome = "was sent" if item["result"] == SENT else "failed"
+    return f"{subject} {outcome}{attempts}{reason}.{_lateness_text(item)}"
+
+
+def _lateness_text(item: Notification) -> str:
+    """Return sentences, each after a space, if only a retry has sent a message; else an empty string."""
+    if "failed_ms" not in item:
+        return ""
+    delay = exact_duration_text(item["at_ms"] - item["failed_ms"])
+    text = f" It came late: the first attempt failed {delay} earlier."
+    if "failed_title" in item:
+        text += f" It was sent instead of: {item['failed_title']}"
+    return text
 
 
 def _actions_section(incident: Incident) -> str:
