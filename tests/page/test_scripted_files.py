@@ -88,7 +88,8 @@ class ScriptedFileTests(PageTestCase):
         page = self.open_file(f"/api/incidents/{saved.id}/file")
         page.wait_for("it shows that one", lambda: "Node 1 died" in page.part("headline"), 20)
         page.shown("#copy-report").click()
-        self.assertRegex(page.wait_for("it says so", lambda: page.text("#notice")), f"Node 1 died|{saved.id}")
+        page.wait_for("it has the report", lambda: page.text("#notice") not in ("", "Loading the report."))
+        self.assertRegex(page.text("#notice"), f"Node 1 died|{saved.id}")
 
     def test_failing_requests_are_red_on_the_time_line(self) -> None:
         cluster = self.cluster

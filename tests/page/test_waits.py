@@ -1,6 +1,9 @@
 """A request about the past hangs in a proxy, while the daemon is alive. The user can try again or cancel."""
 
+import re
 import time
+
+from selenium.webdriver import Keys
 
 from tests.support.page.breaks import (
     HANGS,
@@ -15,6 +18,7 @@ from tests.support.page.on_call import is_in_sight
 
 SHOWN_TIME = r"GET /api/incidents\?at="
 LANES = r"GET /api/storage\?nodes="
+REPORT = r"GET /api/incidents/.+/report"
 FILE = r"GET /api/incidents/.+/file"
 PLAYED_MS = 3_000
 """Playback must not reach the present before its first request hangs."""
@@ -75,19 +79,31 @@ class WaitTests(DeadNodeCase):
         skip_waiting(page, 60)
         page.wait_for("it plays", lambda: page.text("#clock") != clock and not page.text("#source-notes"))
 
-    def test_the_lanes_keep_their_place_in_the_queue_until_the_user_tries_again(self) -> None:
+    def test_the_lanes_repeat_their_request_once_and_have_their_own_button(self) -> None:
         page = self.page
+        page.resize(360, 640)
         # The whole window must be in the past, and the log is younger than a window.
         self.forgiven = "status of 410"
         self.visit(f"at={self.at_ms - 60_000}&window=20s&node=2", LANES)
         self.wait_long(LANES, "#source-wait")
+        skip_waiting(page, 120)
+        *_, first, repeated = requested(page, LANES)
+        self.assertEqual((repeated, requested(page, LANES).count(first)), (first, 2))
         count = len(requested(page, LANES))
         end_break_for_new_requests(page)
-        skip_waiting(page, 120)
-        self.assertEqual(len(requested(page, LANES)), count)
-        page.shown("#source-wait .repeat").click()
+        page.shown("[data-part=lanes] .repeat").send_keys(Keys.ENTER)
         page.wait_for("they are loaded", lambda: "oad" not in page.part("lanes") and not page.text("#source-notes"))
         self.assertEqual(len(requested(page, LANES)), count + 1)
+        self.assertFalse(page.find("[data-part=lanes] .repeat")[0].is_displayed())
+
+    def test_copying_a_report_says_that_it_waits(self) -> None:
+        page = self.page
+        self.visit("", REPORT)
+        page.shown(".step")
+        page.shown("#copy-report").click()
+        self.assertEqual(page.text("#notice"), "Loading the report.")
+        set_break(page)
+        page.wait_for("it has the report", lambda: re.search("Report copied|run vizctl report", page.text("#notice")))
 
     def test_saving_a_file_blames_no_busy_daemon_and_can_be_cancelled_and_tried_again(self) -> None:
         page = self.page

@@ -51,15 +51,15 @@ test("a request that the user could not cancel fails after 15 s", async (context
   await refused;
 });
 
-test("a request that may be in a queue is sent once, is long after 15 s, and fails after 10 minutes", async (context) => {
+test("a request that may be in a queue is long and repeated once after 15 s, and fails after 10 minutes", async (context) => {
   const proxy = hangRequests(context);
   const request = ask("api/state", { at: 1 });
   await proxy.pass(14);
   assert.equal(request.source.longWait, undefined);
   await proxy.pass(1);
   assert.ok(request.source.longWait);
-  await proxy.pass(600);
-  assert.deepEqual([proxy.sentAtS, request.canRetry], [[0], true]);
+  await proxy.pass(605);
+  assert.deepEqual([proxy.sentAtS, request.canRetry], [[0, 15], true]);
 });
 
 test("another request for the past is repeated ever more rarely", async (context) => {
@@ -77,7 +77,8 @@ test("the user can repeat a request only every 15 s", async (context) => {
     source.longWait?.repeat();
     await proxy.pass(1);
   }
-  assert.deepEqual(proxy.sentAtS, [0, 15, 30]);
+  // The first repeat is the automatic one.
+  assert.deepEqual(proxy.sentAtS, [0, 15, 15, 30]);
 });
 
 test("a cancelled request is not sent again, and ends when a newer one replaces it", async (context) => {

@@ -21,14 +21,7 @@ export class SourceNotes {
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    const forAllWaits = (act) => () => {
-      this.#longWaits.forEach(act);
-      page.invalidate();
-    };
-    this.buttons = new WaitButtons(byId("source-wait"), {
-      repeat: forAllWaits((wait) => wait.repeat()),
-      cancel: forAllWaits((wait) => wait.cancel()),
-    });
+    this.buttons = WaitButtons.forAll(page, byId("source-wait"), () => this.#longWaits);
   }
 
   get #longWaits() {

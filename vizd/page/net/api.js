@@ -178,7 +178,7 @@ async function send(path, read, options = {}) {
   // Not `Authorization`, which a proxy may need for its own password.
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
   if (body) headers["Content-Type"] = "application/json";
-  const wait = new Wait(onLong && { isDaemonAlive, onLong, mayBeQueued: COSTLY_PATH.test(path) });
+  const wait = new Wait(onLong && { isDaemonAlive, onLong, maxRepeats: maxRepeatsOf(path) });
   const arrived = (bytes) => {
     wait.dataArrived();
     progress?.(bytes);
@@ -201,6 +201,13 @@ async function send(path, read, options = {}) {
     throw new ApiError(errorStatus(response, refusal), message, refusal.code, response.headers.get("Retry-After") ?? 1);
   };
   return wait.run(sendOnce, signal);
+}
+
+/** How often a patient request is repeated without the user. A costly one loses its place in the queue each time. */
+function maxRepeatsOf(path) {
+  if (!COSTLY_PATH.test(path)) return Infinity;
+  // The user has asked for a file, and has its buttons beside the notice.
+  return path.endsWith("/file") ? 0 : 1;
 }
 
 /** Whether a request has the time `at`, or a range that has ended. Others must fail soon, or a live view would stand. */

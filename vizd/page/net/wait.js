@@ -27,6 +27,7 @@ export class Wait {
   #controller;
   #timers = { silence: undefined, check: undefined, long: undefined };
   #checksLeft = MAX_CHECKS;
+  #repeatsLeft;
   #longMs = SILENCE_MS;
   /** While the request is cancelled, this is resolved to send it again. */
   #resumed;
@@ -35,10 +36,11 @@ export class Wait {
    * @param {object} [patience] only for a patient request
    * @param {(signal: AbortSignal) => Promise<boolean>} patience.isDaemonAlive
    * @param {(wait: Wait) => void} patience.onLong is called when the wait has become long
-   * @param {boolean} patience.mayBeQueued if so, only the user repeats it, because it loses its place in the queue
+   * @param {number} patience.maxRepeats how often it is repeated without the user
    */
   constructor(patience = undefined) {
     this.#patience = patience;
+    this.#repeatsLeft = patience?.maxRepeats;
   }
 
   get isCancelled() {
@@ -141,7 +143,8 @@ export class Wait {
     if (this.#controller.signal.aborted) return;
     this.isLong = true;
     this.#patience.onLong(this);
-    if (this.#patience.mayBeQueued) return;
+    if (!this.#repeatsLeft) return;
+    this.#repeatsLeft -= 1;
     this.#longMs = Math.min(2 * this.#longMs, MAX_REPEAT_MS);
     this.#controller.abort(INTERRUPTED);
   }

@@ -6,6 +6,7 @@ import { formatRate, formatShards } from "../text/numbers.js";
 import { add, onClick, setHidden, setText } from "../ui/dom.js";
 import { LEAST_SPAN, NO_DATA_HATCH, fill, hatch, paintStake } from "../ui/draw.js";
 import { notAvailable } from "../ui/manual.js";
+import { WaitButtons } from "../ui/wait-buttons.js";
 import { theme } from "../ui/theme.js";
 import { PERIOD_MS, heatBands, hottestAt, labelsOf, shadedRuns, stoppedRuns } from "./heat.js";
 import { LABEL, Picture, boxOf, plotOf } from "./picture.js";
@@ -36,6 +37,7 @@ export class HeatMap {
     this.link = onClick(add(this.sentence, "button.more"), () => page.toggleShard(this.#hottest().shard));
     this.rest = add(this.sentence, "span");
     this.note = add(this.root, "p");
+    this.waitButtons = WaitButtons.forAll(page, add(this.root, "p.wait"), () => this.heat.longWaits);
     this.watchedNote = add(this.root, "p", notAvailable("Operations and fsyncs of shards"));
   }
 
@@ -47,6 +49,7 @@ export class HeatMap {
     const rows = this.#rows.get([answer, height, zone.isUtc], () => (answer ? this.#build(answer, height, model) : []));
     this.picture.draw(plot, rows);
     setText(this.note, answer ? `${this.#remarks} ${note}` : note);
+    this.waitButtons.draw(this.heat.longWaits);
     setHidden(this.watchedNote, !model.nodes.some((node) => node.isWatched));
     const hottest = this.heat.isCurrent && this.#hottest();
     setHidden(this.sentence, !hottest);

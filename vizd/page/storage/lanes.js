@@ -6,6 +6,7 @@ import { Memo, clamp, sum } from "../data/lists.js";
 import { formatMs } from "../text/numbers.js";
 import { add, element, rebuild, setHidden, setText } from "../ui/dom.js";
 import { notAvailable } from "../ui/manual.js";
+import { WaitButtons } from "../ui/wait-buttons.js";
 import { isMark, lanesOf } from "./bars.js";
 import { TITLE_HEIGHT, barRow, fsyncRow, leaderRow, missingTimes, ofNode, titleRow } from "./lane-rows.js";
 import { LABEL, Picture, plotOf } from "./picture.js";
@@ -39,7 +40,12 @@ export class Lanes {
     this.picture = new Picture(page, this.root, "Storage over time");
     this.totals = add(this.root, "div.totals");
     this.note = add(this.root, "p");
+    this.waitButtons = WaitButtons.forAll(page, add(this.root, "p.wait"), () => this.#longWaits);
     this.watchedNote = add(this.root, "p", notAvailable("Fsyncs, flushes and compactions"));
+  }
+
+  get #longWaits() {
+    return [...this.spans.longWaits, ...this.fsyncs.longWaits];
   }
 
   draw(/** @type {Model} */ model) {
@@ -59,6 +65,7 @@ export class Lanes {
     this.picture.draw(plot, rows);
     const isEmpty = !rows.some((row) => row.group) && this.watchedNote.hidden;
     setText(this.note, spans.note || fsyncs.note || (isEmpty ? "No storage events in this time." : ""));
+    this.waitButtons.draw(this.#longWaits);
   }
 
   /** Return the rows, and update the legend and the texts below. */

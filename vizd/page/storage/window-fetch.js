@@ -44,6 +44,12 @@ export class WindowFetch {
     return answer.truncated ? `Data before ${formatClock(answer.complete_from_ms)} is missing.` : "";
   }
 
+  /** The wait of its request in a list, if the user can repeat or cancel it; else an empty list. */
+  get longWaits() {
+    const { longWait } = this.#latest.source;
+    return longWait ? [longWait] : [];
+  }
+
   /** Request the window with these `parameters` if that is due. Playback within a window needs no request. */
   update(parameters) {
     const { time, plotWidth } = this.page;

@@ -69,6 +69,7 @@ export class Share {
   async copyReport() {
     const incident = this.#incident;
     if (!incident) return;
+    notice("Loading the report.", { stays: true });
     await this.#attempt("Not copied", async () => {
       const report = await getReport(incident.id);
       if (await copyText(report)) return `Report copied: ${incident.title}`;

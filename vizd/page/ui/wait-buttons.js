@@ -2,6 +2,21 @@
 import { add, onClick, setHidden } from "./dom.js";
 
 export class WaitButtons {
+  /**
+   * Buttons that act on all long waits of a part.
+   * @param {() => import("../net/wait.js").Wait[]} longWaits
+   */
+  static forAll(/** @type {Page} */ page, root, longWaits) {
+    const forEachWait = (act) => () => {
+      longWaits().forEach(act);
+      page.invalidate();
+    };
+    return new WaitButtons(root, {
+      repeat: forEachWait((wait) => wait.repeat()),
+      cancel: forEachWait((wait) => wait.cancel()),
+    });
+  }
+
   /** @param {{repeat: () => void, cancel: () => void}} on */
   constructor(root, on) {
     this.root = root;
