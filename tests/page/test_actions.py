@@ -382,6 +382,7 @@ class FailureTests(NightCase):
         page.wait_for("it is live", lambda: page.mode == "live")
         page.shown(SUBMIT).click()
         page.wait_for("it says why", lambda: "Not done: this token is a viewer's" in page.text(STATUS))
+        self.assertNotIn("--", page.text(STATUS))
         self.assertEqual((page.mode, page.find("#token[open]")), ("live", []))
         page.shown(f"{SUBMIT} + button").click()
         sign_in(page, BEN)

@@ -106,4 +106,4 @@ class RareRetryTests(NotifiedCase):
         page = self.open("/?wall")
         page.wait_for("it has the incident", lambda: "Node 3 died" in page.text("#wall h1"))
         warning = page.wait_for("it warns", lambda: page.text("#wall footer .amber"))
-        self.assertRegex(warning, r"^Notifications to line 2 \(JSON\) of --notify-file fail: .*401")
+        self.assertRegex(warning, r"^Notifications to line 2 \(JSON\) fail: .*401")

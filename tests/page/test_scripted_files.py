@@ -91,6 +91,24 @@ class ScriptedFileTests(PageTestCase):
         page.wait_for("it has the report", lambda: page.text("#notice") not in ("", "Loading the report."))
         self.assertRegex(page.text("#notice"), f"Node 1 died|{saved.id}")
 
+    def test_between_two_stops_the_shards_take_writes_only_at_the_moment(self) -> None:
+        cluster = self.cluster
+
+        def probe(kind: str, ms: int) -> None:
+            cluster.send(*(cluster.event(kind, node, node=node, ms=ms) for node in (1, 2, 3)))
+
+        probe("Lsm.DiskProbe", ms=1)
+        for _ in range(4):
+            for second in range(1, 8):
+                probe("Lsm.DiskProbePending", ms=second * 1_000)
+                cluster.wait(0.95)
+            for _ in range(4):
+                probe("Lsm.DiskProbe", ms=1)
+                cluster.write(1, 1, 2, 3)
+        page = self.open_file()
+        page.wait_for("writes keep stopping", lambda: "keep stopping" in page.part("headline"), 10)
+        self.assertIn("all 3 shards take writes at the moment", page.part("second"))
+
     def test_failing_requests_are_red_on_the_time_line(self) -> None:
         cluster = self.cluster
         for _ in range(15):

@@ -6,6 +6,12 @@ from tests.support.page.case import DeadNodeCase, PageTestCase, alive
 
 INCIDENTS = r"GET /api/incidents$"
 COUNT = "[data-part=incidents] .panel-heading p"
+_RECORD_HEADLINES = """
+const headline = document.querySelector("#headline");
+window.headlines = new Set();
+const options = {childList: true, characterData: true, subtree: true};
+new MutationObserver(() => headlines.add(headline.textContent)).observe(headline, options);
+"""
 
 
 class UnloadedTests(DeadNodeCase):
@@ -35,6 +41,26 @@ class UnloadedTests(DeadNodeCase):
         set_break(page, ["SOCKET", INCIDENTS], CUT)
         set_break(page, [INCIDENTS], FAILS)
         page.wait_for("it does not count", lambda: "may be incomplete" in page.text(COUNT))
+
+    def test_a_node_whose_verdict_loads_does_not_say_that_it_has_no_data(self) -> None:
+        page = self.page
+        at_ms = self.daemon.get("/api/stats")[1]["oldest_event_ms"] + 1
+        self.visit(f"at={at_ms}", r"GET /api/cluster\?from=")
+        page.wait_for("the verdicts load", lambda: page.text("#rows [data-node='3'] .status") == "loading")
+        self.assertNotIn("no data", page.text("#rows"))
+
+    def test_a_page_that_has_polled_keeps_its_headline_when_the_websocket_returns(self) -> None:
+        page = self.page
+        self.forgiven = "/refused"
+        self.visit("")
+        page.wait_for("it has the stream", lambda: page.part("headline").startswith("Node 3 died"))
+        set_break(page, ["SOCKET"], FAILS)
+        page.wait_for("it polls", lambda: "No WebSocket" in page.part("second"))
+        page.run(_RECORD_HEADLINES)
+        set_break(page)
+        page.wait_for("it has the stream again", lambda: "No WebSocket" not in page.part("second"))
+        page.wait_for("it has caught up", lambda: page.mode == "live")
+        self.assertEqual([each for each in page.run("return [...headlines]") if "no data" in each], [])
 
     def test_a_page_that_connects_does_not_say_that_the_log_lacks_a_node_or_a_shard(self) -> None:
         page = self.page

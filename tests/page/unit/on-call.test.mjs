@@ -15,6 +15,11 @@ test("an error names no path of the API", () => {
   assert.equal(failureText(error), "Not done: there is no incident 'a' in the log.");
 });
 
+test("an action that was not stored blames no disk", () => {
+  const error = new ApiError(503, "the log stores nothing at the moment: the disk is slow", "not_stored");
+  assert.equal(failureText(error), "Not done: the daemon can’t store it at the moment.");
+});
+
 test("only a refusal says that an action is not done", () => {
   const outcome = (status, code) => failureText(new ApiError(status, "why", code)).split(":")[0];
   assert.deepEqual([outcome(409, "conflict"), outcome(429), outcome(503, "not_stored")], Array(3).fill("Not done"));

@@ -11,8 +11,8 @@ import { notice } from "../ui/notice.js";
 const MAX_SILENCES = 20;
 /** After a tap has confirmed a change, the next one counts only after this time. A double tap or key is faster. */
 const READING_MS = 1_000;
-/** Matches the last clause of an error if it names a path of the API. */
-const ADVICE_FOR_PROGRAMS = /[:;][^:;]*\/api\/.*$/;
+/** Matches the last clause of an error if it names a path of the API, or an option of the daemon. */
+const TECHNICAL_ADVICE = /[:;][^:;]*(\/api\/| --\w).*$/;
 
 export class ActionForm {
   #dialog = /** @type {HTMLDialogElement} */ (byId("action"));
@@ -196,8 +196,10 @@ export class ActionForm {
 /** Only a refusal proves that nothing was stored. A proxy's 502 or 504 does not, nor does a lost connection. */
 export function failureText(/** @type {ApiError} */ error) {
   if (error.isWrongToken) return "Not done: your token was refused. Sign in, and try again.";
-  const isRefused = error.isRefusal || error.status === 429 || error.code === "not_stored";
-  if (isRefused) return `Not done: ${error.message.replace(ADVICE_FOR_PROGRAMS, "")}.`;
+  // The daemon's reason can be a guess: after it was frozen, it blames its disk. The header shows a lasting reason.
+  if (error.code === "not_stored") return "Not done: the daemon can’t store it at the moment.";
+  const isRefused = error.isRefusal || error.status === 429;
+  if (isRefused) return `Not done: ${error.message.replace(TECHNICAL_ADVICE, "")}.`;
   const reason = error.code === "unconfirmed" ? "the daemon has not stored it in time" : error.message;
   return `Not confirmed: ${reason}. The action may still take effect.`;
 }

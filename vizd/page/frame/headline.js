@@ -15,6 +15,8 @@ import { SYMBOLS } from "../text/symbols.js";
 const NO_DATA = "nodata";
 const BLOCKED = "No WebSocket (ws/events) delivers data, but HTTP works: check the proxy. New data arrives every 2 s.";
 const INFERRED = "this file has no verdicts: these are inferred from its events";
+/** The health names the option that lists a failing receiver. The users of the page do not start the daemon. */
+const RECEIVER_OPTION = " of --notify-file";
 /** More silences would fill the screen of a phone, and make the type of the wall too small. */
 const MAX_SILENCES = 2;
 
@@ -142,7 +144,9 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
     const style = lastIncidentOf(page) ? "button" : "";
     second.push([style, withoutStop(also)]);
   }
-  if (severity) second.push(...countsText(summary));
+  // A headline such as `Writes keep stopping` also stands between two stops.
+  const isBetweenStops = Boolean(own) && hasAffected(own) && !stopsWrites(summary);
+  if (severity) second.push(...countsText(summary, isBetweenStops));
 
   // At a row of the table, the summary can be later than the event.
   const at = page.isPast ? `At ${formatClock(Math.max(time.at, page.judgedAt))}: ` : "";
@@ -155,7 +159,8 @@ export function healthTexts(/** @type {Page} */ { time, degraded, summary }) {
   const isInRest = (reason) => summary.rest.toLowerCase().includes(reason.split(":")[0]);
   const isTold = (reason) => reason.startsWith(withoutStop(summary.title)) || isInRest(reason);
   const reasons = time.isLive ? degraded.filter((reason) => !isTold(reason)) : degraded.map((each) => `now: ${each}`);
-  return reasons.map((reason) => inPageZone(reason, [time.now]));
+  const forOperators = reasons.map((reason) => reason.replace(RECEIVER_OPTION, ""));
+  return forOperators.map((reason) => inPageZone(reason, [time.now]));
 }
 
 /** What is wrong with the file, the daemon or the connection. */
@@ -195,7 +200,8 @@ function outageBefore(incidents, own) {
   return outage ? `Just before: ${outage.title} ${outage.rest}`.trim() : "";
 }
 
-function countsText(summary) {
-  const texts = [nodesText(summary), writesText(summary)];
+function countsText(summary, isBetweenStops = false) {
+  const writes = writesText(summary);
+  const texts = [nodesText(summary), writes && isBetweenStops ? `${writes} at the moment` : writes];
   return texts.filter(Boolean).map((text) => ["", text]);
 }

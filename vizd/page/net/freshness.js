@@ -41,7 +41,10 @@ export class Freshness {
    */
   lacksSummary(connection, now) {
     const pollHoldsMs = POLL_HOLDS_MS + Math.min(this.#pollMs, MAX_ADDED_MS);
-    if (connection?.isBlocked && now - this.polledAt < pollHoldsMs) return false;
+    const isPollRecent = now - this.polledAt < pollHoldsMs;
+    // A stream that works again needs a moment to catch up. The last poll is current until then.
+    const isStreamBack = !connection?.isStale && this.polledAt > this.interruptedAt;
+    if (isPollRecent && (connection?.isBlocked || isStreamBack)) return false;
     return Boolean(connection?.isStale) || this.interruptedAt !== undefined;
   }
 

@@ -129,9 +129,11 @@ function statusPieces(node, field, state, { hasReadouts }) {
 }
 
 /** The text at the right of the plot. A phone has no room for the status, so it shows a problem here. */
-function valuePiece(node, field, { style, word }, { isPhone }) {
+function valuePiece(node, field, { style, word, isLoading }, { isPhone }) {
   if (isPhone && !isWell(node)) return [style, word];
-  return node.look.sendsData ? measuredPiece(node, field) : "no data";
+  if (node.look.sendsData) return measuredPiece(node, field);
+  // Without its verdict, it is not known whether the node sends data.
+  return isLoading ? "" : "no data";
 }
 
 const agePiece = (prefix, { style, age }) => age && [style, prefix + age];
