@@ -56,6 +56,15 @@ window.fetch = (url, options) => {
     return plainFetch(url, options);
 };
 """
+_GAP_AFTER_NAMES = """
+const context = document.createElement("canvas").getContext("2d");
+context.font = `11px ${getComputedStyle(document.body).fontFamily}`;
+const gutter = parseFloat(document.documentElement.style.getPropertyValue("--gutter"));
+const plotLeft = document.querySelector("#plot").getBoundingClientRect().left + gutter;
+const nameRights = [...document.querySelectorAll("#rows .name")].map(each => each.getBoundingClientRect().right);
+return plotLeft - 6 - context.measureText("100 ms").width - Math.max(...nameRights);
+"""
+"""The pixels between the longest name of a node and the label of the axis, which is painted 6 px left of the plot."""
 _SEPARATE_INCIDENTS = """
 from vizd.diagnosis.incidents.tracking import related
 related.TOGETHER_MS = related.NOTICED_LATE_MS = 0
@@ -338,6 +347,11 @@ class ActionTests(NightCase):
         page.shown("#rows [data-node='1']").send_keys(Keys.ENTER)
         page.shown(".panel-heading")
         self.assertEqual((page.mode, page.find(".panel-heading .silence")[0].is_displayed()), ("past", False))
+
+    def test_long_names_leave_a_gap_before_the_labels_of_the_axis(self) -> None:
+        page = self.open_as(VIEWER, width=1280, height=800)
+        page.shown("#rows .name")
+        self.assertGreaterEqual(page.run(_GAP_AFTER_NAMES), 3)
 
     def test_a_viewer_signs_in_as_an_operator_and_a_wrong_token_signs_nobody_out(self) -> None:
         page = self.open_as(VIEWER)

@@ -1,6 +1,7 @@
 """The page of files with a scripted history: the faults of nodes over time, and several incidents."""
 
 import json
+import shlex
 from pathlib import Path
 
 from selenium.webdriver import Keys
@@ -108,6 +109,20 @@ class ScriptedFileTests(PageTestCase):
         page = self.open_file()
         page.wait_for("writes keep stopping", lambda: "keep stopping" in page.part("headline"), 10)
         self.assertIn("all 3 shards take writes at the moment", page.part("second"))
+
+    def test_the_story_of_a_stall_leads_to_the_lanes_and_its_command_reads_the_file(self) -> None:
+        cluster = self.cluster
+        for _ in range(40):
+            cluster.send(cluster.event("Lsm.L0Stall", 2, owner=1, node=2, file_count=12, threshold=8))
+            cluster.wait(0.2)
+        page = self.open_file()
+        [command] = (each.text for each in page.find(".advice code") if each.text)
+        _, *arguments = shlex.split(command)
+        history = RunningCommand(*arguments)
+        self.addCleanup(history.kill)
+        self.assertIn("stall", history.stdout.read().lower())
+        page.shown(".advice + .more").click()
+        page.wait_for("the lanes have the stall", lambda: "Write stalls" in page.part("lanes"))
 
     def test_failing_requests_are_red_on_the_time_line(self) -> None:
         cluster = self.cluster

@@ -1,4 +1,4 @@
-/** The command of `vizctl` that prints what the table shows. Pure. */
+/** The commands of `vizctl` that print events of this page, such as those of its table. Pure. */
 
 /** `vizctl` needs no option for this daemon. */
 const DEFAULT_URL = /^http:\/\/(localhost|127\.0\.0\.1):9090$/;
@@ -9,11 +9,7 @@ const DEFAULT_URL = /^http:\/\/(localhost|127\.0\.0\.1):9090$/;
  * @param {{pageUrl: string, follows: boolean}} options
  */
 export function historyCommand(query, rows, { pageUrl, follows }) {
-  const words = ["vizctl history"];
-  // Without user, password and query.
-  const { origin, pathname } = new URL(pageUrl);
-  const url = origin + pathname.replace(/\/$/, "");
-  if (!DEFAULT_URL.test(url)) words.push(`--url ${quoted(url)}`);
+  const words = [historyAt(pageUrl)];
   if (rows.length) words.push(`--from ${isoTime(rows[0].start)}`);
   if (follows) words.push("--follow");
   else if (rows.length) words.push(`--to ${isoTime(rows.at(-1).end)}`);
@@ -22,6 +18,17 @@ export function historyCommand(query, rows, { pageUrl, follows }) {
     if (list) words.push(`--${name}=${list}`);
   }
   return words.join(" ");
+}
+
+/** A command of the daemon's advice. If it is a `vizctl history`, it then reads what the page at `pageUrl` shows. */
+export const forPage = (command, pageUrl) => command.replace(/^vizctl history\b/, () => historyAt(pageUrl));
+
+/** `vizctl history`, with the `--url` of a page if it needs that. */
+function historyAt(pageUrl) {
+  // Without user, password and query.
+  const { origin, pathname } = new URL(pageUrl);
+  const url = origin + pathname.replace(/\/$/, "");
+  return DEFAULT_URL.test(url) ? "vizctl history" : `vizctl history --url ${quoted(url)}`;
 }
 
 const isoTime = (ms) => new Date(ms).toISOString();

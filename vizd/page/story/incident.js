@@ -4,6 +4,7 @@
  */
 import { endOf, lasts } from "../data/incidents.js";
 import { hasAffected, stakeOf } from "../data/stake.js";
+import { forPage } from "../events/command.js";
 import { formatClock, formatDateAndClock, zoneName } from "../text/clocks.js";
 import { inPageZone } from "../text/daemon-times.js";
 import { DAY_MS } from "../text/numbers.js";
@@ -26,6 +27,15 @@ const SPARK_AFTER_MS = 5_000;
 const EN_SPACE = "\u2002";
 /** Measurements that have a curve, as fields of `series.js`. */
 const CURVES = { fsync_p99_ms: "p99", write_pressure_percent: "pressure" };
+/** The causes that the lanes of a node explain: they show its fsyncs, flushes, compactions and stalls. */
+const CAUSES_IN_LANES = [
+  "fsync-slow",
+  "stall-without-compaction",
+  "write-pressure",
+  "compaction-failing",
+  "compaction-unfinished",
+  "flush-unfinished",
+];
 
 export class IncidentStory {
   constructor(/** @type {Page} */ page) {
@@ -154,14 +164,16 @@ export class IncidentStory {
     const asOf = time.file ? `as of ${endLabel} · ` : "";
     setHidden(this.advice.root, !advice.length);
     setText(this.adviceTime, asOf);
-    setHidden(this.lanes, cause !== "fsync-slow" || !nodes.length);
+    setHidden(this.lanes, !CAUSES_IN_LANES.includes(cause) || !nodes.length);
     setText(this.lanes, `Show the lanes of ${name(nodes[0])}`);
     setAttribute(this.runbook, "href", `${manualAddress("runbook")}#${cause}`);
     const createRow = () => element("li", [element("span.text"), element("code")]);
     const nearMs = [from, ...steps.map((step) => step.at_ms)];
-    showEach(this.adviceList, advice, createRow, (row, { text, command }) =>
-      setTexts(row, inPageZone(text, nearMs), inPageZone(command ?? "", nearMs)),
-    );
+    showEach(this.adviceList, advice, createRow, (row, { text, command }) => {
+      // Without an option, `vizctl` asks a daemon. The page does not know the path of its file, but serves that.
+      const usable = command && time.file ? forPage(command, location.href) : command;
+      setTexts(row, inPageZone(text, nearMs), inPageZone(usable ?? "", nearMs));
+    });
   }
 
   /** The measurements that differ most from the minute before. */

@@ -6,18 +6,23 @@ import { theme } from "./theme.js";
 
 /** The name of a node shares the gutter with its symbol and with the axis of its plot. */
 const SYMBOL_WIDTH = 18;
-const AXIS_WIDTH = 44;
-const NAME_FONT_SIZE = 13;
+/** The usual label of that axis, and the gaps on its two sides together. */
+const AXIS_LABEL = "100 ms";
+const AXIS_GAPS = 10;
+const AXIS_FONT = "11px";
+const NAME_FONT = "600 13px";
 
 /** A canvas that only measures texts. */
 let measuringContext;
 
-/** The width of the name of a node, which is bold. */
-function nameWidth(name) {
+/** @param {string} font its weight and size, as in CSS */
+function textWidth(text, font) {
   measuringContext ??= document.createElement("canvas").getContext("2d");
-  measuringContext.font = `600 ${NAME_FONT_SIZE}px ${theme.font}`;
-  return measuringContext.measureText(name).width;
+  measuringContext.font = `${font} ${theme.font}`;
+  return measuringContext.measureText(text).width;
 }
+
+const nameWidth = (name) => textWidth(name, NAME_FONT);
 
 /** The last result of `fittedNames`, which is slow, and what it was made from. */
 let fitted = { nodes: undefined, key: "", names: new Map() };
@@ -25,9 +30,10 @@ let fitted = { nodes: undefined, key: "", names: new Map() };
 /** By node, its name as it fits beside the plots. Similar names keep the place where they begin to differ. */
 export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, sizes }) {
   // On a phone, a name shares its line only with the value.
-  const width = sizes.isPhone ? sizes.total / 2 : sizes.x - SYMBOL_WIDTH - AXIS_WIDTH;
-  const key = `${width}/${theme.version}`;
+  const room = sizes.isPhone ? sizes.total / 2 : sizes.x - SYMBOL_WIDTH;
+  const key = `${room}/${sizes.isPhone}/${theme.version}`;
   if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
+  const width = sizes.isPhone ? room : room - textWidth(AXIS_LABEL, AXIS_FONT) - AXIS_GAPS;
   const titles = nodes.map((node) => node.title);
   const cut = cutDistinct(titles, width, nameWidth);
   fitted = { nodes, key, names: new Map(nodes.map(({ id }, index) => [id, cut[index]])) };
