@@ -46,6 +46,10 @@ class CrashTests(JudgementCase):
         self.assertEqual(self.judged(), ["crash"])
         self.assertEqual(self.judged("fail_on=critical"), [])
 
+    def test_an_allowed_end_of_all_nodes_is_a_doubt(self) -> None:
+        self.cluster.stop(1, 2, 3)
+        self.assertIn("no data comes from", " ".join(self.judged("allow=node-dead")))
+
     def test_the_next_process_can_connect_before_the_stream_of_the_previous_one_ends(self) -> None:
         self.cluster.come_back(2)
         self.cluster.happen([], mark(2, connected=False))

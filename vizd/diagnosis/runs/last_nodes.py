@@ -25,9 +25,16 @@ def absent_nodes(run: Run, criteria: Criteria, *, may_return: bool) -> Iterator[
 
     :param may_return: the end is awaited, so a node counts only if it is still away.
     """
-    for status in run.nodes:
+    nodes = list(run.nodes)
+    absent = []
+    for status in nodes:
         later = _later_statuses(run, status) if may_return else []
-        if all(map(_is_absent, (status, *later))) and not criteria.allows(NodeSilent.name, status.node):
+        if all(map(_is_absent, (status, *later))):
+            absent.append(status)
+    # Without any node, nothing shows that the cluster has survived the allowed faults.
+    is_any_left = len(absent) < len(nodes)
+    for status in absent:
+        if not (is_any_left and criteria.allows(NodeSilent.name, status.node)):
             yield status
 
 
