@@ -14,11 +14,11 @@ __all__ = ["MAX_UNKNOWN_NAMES", "REQUEST_NAMES", "describe_mistake", "describe_u
 MAX_UNKNOWN_NAMES = 32
 """More unknown names in one request are refused. So many take about 2 ms to examine."""
 REQUEST_NAMES = frozenset({
-    "after", "archived_node", "archived_severity", "archived_text", "around", "at", "catch_up", "findings", "format",
-    "from", "from_ms", "incident", "incidents", "interval_ms", "json", "kinds", "last", "limit", "max_archived",
-    "max_kbps", "max_lag_ms", "metric", "midnight", "node", "nodes", "open", "part", "paused", "position",
-    "provisional", "replaces", "severity", "shard", "shards", "speed", "state", "step_ms", "to", "to_ms", "types",
-    "zone",
+    "after", "allow", "archived_node", "archived_severity", "archived_text", "around", "at", "catch_up", "expect_nodes",
+    "fail_on", "findings", "format", "from", "from_ms", "ignore_shutdown", "incident", "incidents", "interval_ms",
+    "json", "kinds", "last", "limit", "max_archived", "max_kbps", "max_lag_ms", "metric", "midnight", "node", "nodes",
+    "open", "part", "paused", "position", "provisional", "replaces", "severity", "shard", "shards", "speed", "state",
+    "step_ms", "to", "to_ms", "types", "zone",
 })  # fmt: skip
 """The names that any path or message takes. A test compares them with the declarations."""
 
