@@ -51,6 +51,7 @@ class Format(Enum):
     INCIDENT_ID = auto()
     RULE = auto()
     SEVERITY = auto()
+    BOOLEAN = auto()
     SIGNED = auto()
     PORT = auto()
     EVENT_TYPE = auto()

@@ -6,7 +6,7 @@
 
 from typing import Annotated, NotRequired, TypedDict, final
 
-from vizd.messages.fields import Ms, Ref
+from vizd.messages.fields import Format, Ms, Ref
 from vizd.messages.limits import MayBeOutside, MayBeUnrecorded
 from vizd.messages.websocket import Events, Loss
 
@@ -37,14 +37,16 @@ class Gap(TypedDict):
 class GapItem(TypedDict):
     """A missing part of the log."""
 
-    gap: Annotated[Gap, Ref("Gap")]
+    gap: Gap
 
 
 class MissingEvents(MayBeUnrecorded):
     """The events that the log lacks, although it has no gap."""
 
     lost: NotRequired[Annotated[list[Loss], "the selected nodes that have lost events in the range"]]
-    truncated: NotRequired[Annotated[bool, "true: `lost` may be too low, because the daemon has reached a limit"]]
+    truncated: NotRequired[
+        Annotated[bool, Format.BOOLEAN, "true: `lost` may be too low, because the daemon has reached a limit"]
+    ]
 
 
 class _Totals(MayBeOutside, MissingEvents):

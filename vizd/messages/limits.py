@@ -5,7 +5,7 @@
 
 from typing import Annotated, NotRequired, TypedDict
 
-from vizd.messages.fields import Ms
+from vizd.messages.fields import Format, Ms
 
 __all__ = [
     "MayBeIncomplete",
@@ -69,7 +69,7 @@ class MayBeUnrecorded(TypedDict):
 class MayBeTruncated(TypedDict):
     """An answer from data that has a limit."""
 
-    truncated: NotRequired[Annotated[bool, "true: there was more data than the daemon keeps"]]
+    truncated: NotRequired[Annotated[bool, Format.BOOLEAN, "true: there was more data than the daemon keeps"]]
 
 
 class MayBeIncomplete(MayBeTruncated):

@@ -30,7 +30,9 @@ class Span(TypedDict):
     to_ms: Annotated[Ms | None, "the end, or the last report of a stall; null if none is known"]
     end: Annotated[str, Format.SPAN_END, "`done`, or why no end is known"]
     until_ms: Annotated[Ms, "`to_ms`, or else the time until which it is taken to have run"]
-    start_unknown: NotRequired[Annotated[bool, "its start was not reported; `from_ms` is its first event"]]
+    start_unknown: NotRequired[
+        Annotated[bool, Format.BOOLEAN, "its start was not reported; `from_ms` is its first event"]
+    ]
     reason: NotRequired[Annotated[str, "of a flush: as in `FlushTriggered`; of a stall: `L0Files` or `Memory`"]]
     in_bytes: NotRequired[Annotated[int, "the size of the memtable, or of the compacted files"]]
     out_bytes: NotRequired[Annotated[int, "the size of what was written"]]

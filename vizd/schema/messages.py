@@ -50,6 +50,8 @@ FORMATS: dict[Format, Schema] = {
     Format.POSITION: POSITION,
     Format.FINDING_ID: STRING | {"maxLength": 128},
     Format.INCIDENT_ID: STRING | {"pattern": "^[A-Za-z0-9_.-]{1,128}$"},
+    # For an optional field that the documents do not restrict to ``true``.
+    Format.BOOLEAN: BOOLEAN,
     Format.SIGNED: integer(minimum=-MAX_U64),
     Format.PORT: integer(maximum=65535),
     Format.EVENT_TYPE: string_enum([event_type.name for event_type in TYPES]),

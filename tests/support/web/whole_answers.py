@@ -3,7 +3,18 @@
 from types import UnionType
 from typing import Any, get_args, get_origin, get_type_hints, is_typeddict
 
-from vizd.messages import availability, daemon, findings, history, incidents, notifications, statuses, storage, timeline
+from vizd.messages import (
+    actions,
+    availability,
+    daemon,
+    findings,
+    history,
+    incidents,
+    notifications,
+    statuses,
+    storage,
+    timeline,
+)
 
 _DECLARATIONS = {
     "availability": availability.Availability,
@@ -12,6 +23,7 @@ _DECLARATIONS = {
     "incidents": incidents.Incidents,
     "insight": findings.Insight,
     "notifications": notifications.Notifications,
+    "operator": actions.Operator,
     "shards": statuses.Shards,
     "state": statuses.State,
     "stats": daemon.Stats,

@@ -14,13 +14,15 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Excerpt, ExcerptLimits, Gap
-from vizd.messages.history import GapItem, History, Totals
+from vizd.messages.history import History, Totals
+from vizd.messages.websocket import Gap as GapMessage
 from vizd.schema.messages import named_schemas, schema_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import (
     STRING,
     integer,
     nullable,
+    object_with,
     ref,
     with_description,
 )
@@ -69,7 +71,11 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
         schemas={
             **named_schemas(History),
             "HistoryItem": {
-                "oneOf": [ref("Batch"), schema_of(GapItem), schema_of(Totals)],
+                "oneOf": [
+                    ref("Batch"),
+                    object_with({"gap": schema_of(GapMessage, with_optional=False)}),
+                    schema_of(Totals),
+                ],
                 "description": "a batch, a gap, or the totals at the end",
             },
             "NextFrom": with_description(
