@@ -13,6 +13,7 @@ from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.vizctl import VizctlCase, environment
 from tests.support.top_inputs import shard_is
 from tests.support.web.scripted_daemon import ScriptedDaemon
+from tests.support.web.whole_answers import whole_answer
 from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable
 from vizd.cli.times import TIME_TYPE
 from vizd.client.timestamps import time_text
@@ -228,11 +229,13 @@ class OtherDaemonTests(VizctlCase):
 
     def test_an_answer_of_an_older_daemon_is_refused_with_the_reason(self) -> None:
         older = {name: value for name, value in incident().items() if name not in ("acknowledgement", "actions")}
-        answers = [summary("critical") | {"incidents": [older]}]
+        whole = whole_answer("/api/incidents", summary("critical"))
+        answers = [json.dumps(whole | {"incidents": [older]}).encode()]
         for command, status in ("incidents", 1), ("status", 3):
             daemon = ScriptedDaemon(self, state=[{"at": START_MS}], incidents=answers)
             ended = self.vizctl("--url", daemon.url, command, status=status)
-            self.assertRegex(ended.stderr, r"vizctl: an answer lacks the field '\w+'; .* at least as new")
+            # ``status`` prints its errors as its result.
+            self.assertRegex(ended.stdout + ended.stderr, r"missing required field `a\w+`.*; .* at least as new")
 
     def test_status_ends_the_sentence_about_the_daemon_because_silences_can_follow(self) -> None:
         for warnings, status in (["the disk is full"], 1), ([], 3):

@@ -79,7 +79,7 @@ def run_to_end[Result](work: Coroutine[Any, Any, Result], *, is_endless: bool = 
     except (DaemonError, ValueError) as error:
         exit_with_error(str(error), error_status)
     except KeyError as error:
-        # ``Api`` does not check the fields of an answer.
+        # ``Api`` does not check the fields of events.
         if asyncio.run(_may_have_asked_other_version()):
             exit_with_error(f"an answer lacks the field {error}; {VERSION_ADVICE}", error_status)
         traceback.print_exception(error)
