@@ -79,10 +79,10 @@ SHARED_GROUPS = (
 _GROUPED_MODULES = frozenset(name for group in SHARED_GROUPS for name in group)
 QUICK_WITH_DAEMON = ("tests.test_smoke",)
 """``--quick`` runs this group although it starts a daemon, so that one event goes the whole way."""
-_QUICK_BELOW_S = 8
-"""``--quick`` leaves out the other groups that have taken this long. The rest takes about two minutes on two cores."""
+_QUICK_BELOW_CPU_S = 6
+"""``--quick`` leaves out the other groups that have needed this much CPU time, which hardly depends on the load."""
 _COSTS_FILE = Path(__file__).with_name("costs.json")
-"""The seconds that the longer groups have taken, by their first module. ``--record-costs`` writes it."""
+"""The duration and the CPU time of the longer groups in seconds, by first module. ``--record-costs`` writes it."""
 _SHORT_S = 3
 _USUAL_SHORT_S = 0.8
 """A group that takes less than ``_SHORT_S`` is not in that file, and is expected to take this time."""
@@ -123,9 +123,9 @@ def groups_of(name: str) -> list[tuple[str, ...]]:
     return [group for group in groups if group] or [(name,)]
 
 
-def quick_groups(groups: Sequence[tuple[str, ...]], costs_s: Mapping[str, float]) -> list[tuple[str, ...]]:
+def quick_groups(groups: Sequence[tuple[str, ...]], cpu_s: Mapping[str, float]) -> list[tuple[str, ...]]:
     """Return the groups that ``--quick`` runs."""
-    return [group for group in groups if group == QUICK_WITH_DAEMON or costs_s.get(group[0], 0) < _QUICK_BELOW_S]
+    return [group for group in groups if group == QUICK_WITH_DAEMON or cpu_s.get(group[0], 0) < _QUICK_BELOW_CPU_S]
 
 
 class _ProgramGuard:
@@ -255,8 +255,9 @@ def _run_groups(groups: Sequence[Sequence[str]], costs_s: Mapping[str, float], *
 
 
 def _record_costs(results: Mapping[str, Result]) -> None:
-    costs_s = {name: round(result.seconds) for name, result in sorted(results.items()) if result.seconds >= _SHORT_S}
-    _COSTS_FILE.write_text(json.dumps(costs_s, indent=0) + "\n")
+    longer = {name: result for name, result in sorted(results.items()) if result.seconds >= _SHORT_S}
+    lines = [f'"{name}": [{result.seconds:.0f}, {result.cpu_s:.1f}]' for name, result in longer.items()]
+    _COSTS_FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -270,10 +271,11 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
 
     groups = [group for name in options.names for group in groups_of(name)] or module_groups()
-    costs_s = json.loads(_COSTS_FILE.read_text())
+    costs = json.loads(_COSTS_FILE.read_text())
+    durations_s = {name: seconds for name, (seconds, _) in costs.items()}
     if options.quick:
-        groups = quick_groups(groups, costs_s)
-    results_by_name = _run_groups(groups, costs_s, is_quick=options.quick)
+        groups = quick_groups(groups, {name: cpu_s for name, (_, cpu_s) in costs.items()})
+    results_by_name = _run_groups(groups, durations_s, is_quick=options.quick)
     if options.record_costs:
         _record_costs(results_by_name)
     results = results_by_name.values()
