@@ -46,11 +46,12 @@ class ClusterMember:
         return f"{self.label} (number {self.publisher.node})"
 
 
-def find_member(members: Sequence[ClusterMember], text: str | int) -> ClusterMember:
+def find_member(members: Sequence[ClusterMember], text: str | int, *, expects_absent: bool = True) -> ClusterMember:
     """Return the member that has ``text`` as its number, name or label. An ``int`` is only a number.
 
     If there is none, a label also matches as sentences write it: ``Node 2``, or ``2`` as in "nodes 2 and 3".
 
+    :param expects_absent: the caller usually means a member that is not sending, so an error lists those.
     :raises ActionError: ``text`` is empty, or matches no member or several.
     """
     if text == "":
@@ -58,7 +59,8 @@ def find_member(members: Sequence[ClusterMember], text: str | int) -> ClusterMem
     matches = _matches(members, text)
     quoted = repr(str(text)[:_MAX_QUOTED_CHARACTERS])
     if not matches:
-        raise ActionError(Reason.NOT_FOUND, f"{quoted} is not a member of the cluster; {_members_hint(members)}")
+        hint = _members_hint(members, expects_absent=expects_absent)
+        raise ActionError(Reason.NOT_FOUND, f"{quoted} is not a member of the cluster; {hint}")
     if len(matches) > 1:
         listed = _list_members(matches)
         raise ActionError(Reason.INVALID, f"{quoted} matches {listed}: give a number or label of only one")
@@ -73,14 +75,16 @@ def _matches(members: Sequence[ClusterMember], text: str | int) -> list[ClusterM
     return exact or [member for member in members if member.label.lower() in spellings]
 
 
-def _members_hint(members: Sequence[ClusterMember]) -> str:
-    """Name the members that the operator may have meant. Most calls are about one that is not sending."""
+def _members_hint(members: Sequence[ClusterMember], *, expects_absent: bool) -> str:
+    """Name the members that the operator may have meant."""
+    if not members:
+        return "it has no members yet"
+    if not expects_absent:
+        return f"its members are {_list_members(members)}"
     absent = [member for member in members if not member.is_talking]
     if absent:
         return f"these members are not sending: {_list_members(absent)}"
-    if members:
-        return f"all of its members are sending: {_list_members(members)}"
-    return "it has no members yet"
+    return f"all of its members are sending: {_list_members(members)}"
 
 
 def _list_members(members: Sequence[ClusterMember]) -> str:

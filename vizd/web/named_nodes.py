@@ -19,7 +19,7 @@ def find_node(statuses: Statuses, text: str) -> int:
         for node, status in statuses.nodes.items()
     ]
     try:
-        return find_member(members, text).publisher.node
+        return find_member(members, text, expects_absent=False).publisher.node
     except ActionError as error:
         status, code = (404, "not_found") if error.reason is Reason.NOT_FOUND else (400, "parameter")
         raise Refused(status, code, str(error)) from None

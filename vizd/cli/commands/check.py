@@ -26,6 +26,9 @@ def _check_rules(_context: click.Context, _option: click.Parameter, items: tuple
     from vizd.diagnosis.runs.criteria import ALLOWABLE  # Imported here because it loads the rules, which is slow.
 
     for item in items:
+        # The daemon would split the item, and take a second node for a rule.
+        if "," in item:
+            raise click.BadParameter(f"{item!r} is a list: repeat --allow for each rule, and for each node")
         rule, _, _ = item.partition(":")
         if rule not in ALLOWABLE:
             raise click.BadParameter(f"there is no rule {rule!r}: {name_hint(rule, ALLOWABLE)}")
