@@ -120,7 +120,7 @@ class WritesMissed(Rule):
     )
     advice = Guidance(
         action="Stop no other node. Mend {engine} as the runbook says: writes from {since} on are missing there.",
-        check="Mend {engine} as the runbook says, unless that is done: writes from {since} on were missing there.",
+        check="Make sure that {engine} gets mended: its keys do not come back when this incident ends.",
     )
     opens_when = (
         "A shard has applied writes without one replica. That replica then applies new writes in step with the others"
