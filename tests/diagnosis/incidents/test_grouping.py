@@ -113,7 +113,7 @@ class GroupingTests(ScriptedTests):
         self.assertEqual((cluster.one().open, cluster.one().to_ms), (False, ended_ms))
         self.assertEqual([word for word, _ in cluster.told][:: len(cluster.told) - 1], ["opened", "closed"])
 
-    def test_a_relapse_continues_the_incident(self) -> None:
+    def test_a_return_continues_the_incident(self) -> None:
         for pause_s, count in ((20, 1), (40, 1), (0, 2)):
             self.kill(2)
             self.cluster.start(2)

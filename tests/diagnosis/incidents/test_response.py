@@ -170,7 +170,7 @@ class NewsTests(SynchronousTestCase):
         self.assertEqual(self.worsenings((5, one), (5, both), (50, one), (5, both), (65, one), (5, both)), [1, 5])
         self.assertEqual(self.worsenings((5, one), (5, both), silenced=frozenset({2})), [])
 
-    def test_a_forecast_that_comes_true_and_a_relapse(self) -> None:
+    def test_a_forecast_that_comes_true_and_a_return(self) -> None:
         forecast, harm, calm = incident_with(problem="forecast"), incident_with(problem="harm"), incident_with()
         phases = (5, forecast), (5, harm), (50, calm), (5, harm), (590, calm), (5, forecast), (605, calm), (5, forecast)
         self.assertEqual(self.worsenings(*phases), [1, 7])

@@ -1,4 +1,4 @@
-"""A relapse: a disk runs out again, while a warning keeps its incident open.
+"""A fault that returns: a disk runs out again, while a warning keeps its incident open.
 
 The cluster and the pager run in simulated time. Node 1 leads the only shard.
 """
@@ -131,7 +131,7 @@ class PagedCluster(ScriptedCluster):
         self.probe(5)
 
 
-class RelapseCase(SynchronousTestCase):
+class ReturnCase(SynchronousTestCase):
     def setUp(self) -> None:
         self.patch(known, "_BACK_FROM_LOW_SPACE_MS", 1_000 * CALM_LIMIT_S)
 
@@ -152,7 +152,7 @@ class RelapseCase(SynchronousTestCase):
         return pages
 
 
-class RelapseTests(RelapseCase):
+class ReturnTests(ReturnCase):
     def test_a_disk_that_runs_out_after_a_long_calm_pages_once(self) -> None:
         for before, after, title in (
             ([LOW], LOW, RUNS_OUT),
@@ -166,7 +166,7 @@ class RelapseTests(RelapseCase):
             cluster.probe(60, every_s=5)
             self.assertEqual((self.new_pages(), cluster.one().open), ([title], True), (before, after))
 
-    def test_a_full_disk_pages_again_after_a_relapse_that_was_a_forecast(self) -> None:
+    def test_a_full_disk_pages_again_after_a_return_that_was_a_forecast(self) -> None:
         for before in ([LOW], [LOW, FULL]):
             cluster = self.begin(*before)
             cluster.calm(LONG_CALM_S)
@@ -184,7 +184,7 @@ class RelapseTests(RelapseCase):
         cluster.fill(LOW)
         self.assertEqual(self.new_pages(), [RUNS_OUT])
 
-    def test_a_relapse_that_is_also_a_death_pages_once(self) -> None:
+    def test_a_return_that_is_also_a_death_pages_once(self) -> None:
         for before in ([LOW], [LOW, FULL]):
             cluster = self.begin(*before)
             cluster.calm(LONG_CALM_S)
@@ -192,7 +192,7 @@ class RelapseTests(RelapseCase):
             cluster.probe(150, every_s=5)
             self.assertEqual(self.new_pages(), [DIED], before)
 
-    def test_a_relapse_that_also_stops_writes_pages_once(self) -> None:
+    def test_a_return_that_also_stops_writes_pages_once(self) -> None:
         cluster = self.begin(LOW, FULL)
         cluster.calm(LONG_CALM_S)
         cluster.kill(2, 3)
@@ -254,7 +254,7 @@ class RelapseTests(RelapseCase):
         self.assertEqual(cluster.pager.alerts, [])
 
 
-class TitleTests(RelapseCase):
+class TitleTests(ReturnCase):
     """The disks of nodes 2 and 3 are running out, and node 2 sends no data."""
 
     def setUp(self) -> None:
@@ -283,9 +283,9 @@ class TitleTests(RelapseCase):
         self.assertEqual(list(dict.fromkeys(titles)), expected)
 
 
-class SilenceTests(RelapseCase):
+class SilenceTests(ReturnCase):
     def check(self, fail: Callable[[PagedCluster], None], repair: Callable[[PagedCluster], None], title: str) -> None:
-        """Check that a relapse under a silence pages only if it lasts. One that was over does not end the calm."""
+        """Check that a return under a silence pages only if it lasts. One that was over does not end the calm."""
         for silence in ({"silenced": Silenced(is_cluster=True)}, {"silenced": Silenced(nodes=frozenset({3}))}):
             for before in ([LOW], [LOW, FULL]):
                 cluster = self.begin(*before)
@@ -311,7 +311,7 @@ class SilenceTests(RelapseCase):
     def test_a_death(self) -> None:
         self.check(lambda cluster: cluster.kill(3), lambda cluster: cluster.revive(3), DIED)
 
-    def test_a_relapse_that_is_over_does_not_page_if_it_has_merged_another_incident(self) -> None:
+    def test_a_return_that_is_over_does_not_page_if_it_has_merged_another_incident(self) -> None:
         cluster = self.begin(LOW)
         cluster.calm(LONG_CALM_S)
         cluster.silence = {"silenced": Silenced(is_cluster=True)}
@@ -345,7 +345,7 @@ class SilenceTests(RelapseCase):
         expected = ["CRITICAL: The disk of node 2 is running out of space.", "CRITICAL: The disk of node 2 is full."]
         self.assertEqual(self.new_pages(), expected)
 
-    def test_a_problem_that_has_lasted_throughout_a_silence_is_no_relapse(self) -> None:
+    def test_a_problem_that_has_lasted_throughout_a_silence_is_no_return(self) -> None:
         cluster = self.begin(LOW)
         cluster.silence = {"silenced": Silenced(is_cluster=True)}
         cluster.probe(LONG_CALM_S, every_s=5)
@@ -354,7 +354,7 @@ class SilenceTests(RelapseCase):
         self.assertEqual(self.new_pages(), [])
 
 
-class RestartTests(RelapseCase):
+class RestartTests(ReturnCase):
     def test_the_calm_survives_a_restart(self) -> None:
         cluster = self.begin(LOW)
         cluster.calm(LONG_CALM_S // 2)
@@ -409,7 +409,7 @@ class ClockTests(SynchronousTestCase):
         self.assertEqual(self.tick(700, losing, silenced=Silenced(nodes=frozenset({2}))), 2)
         self.assertEqual(self.tick(800, losing), 2)
 
-    def test_a_daemon_that_takes_over_does_not_take_an_old_version_for_a_relapse(self) -> None:
+    def test_a_daemon_that_takes_over_does_not_take_an_old_version_for_a_return(self) -> None:
         self.start(0)
         self.tick(0, HARMED)
         self.tick(10, CALM)
