@@ -2,6 +2,7 @@
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.folds.stop_answers import advice_of, answers_of
+from vizd.diagnosis.verdicts.nodes.voting import added_nodes
 from vizd.eventlog.requests import BeginSilence
 from vizd.messages.stops import OkToStop
 
@@ -133,6 +134,23 @@ class AddedNodeTests(AdviceTests):
         self.assertEqual((answer["answer"], answer["reason"]), ("no", self.REASON))
         self.assertRegex(advice_of(answer), "^If you have added a node, stop it")
         self.assertNotIn("open-shards", advice_of(answer))
+
+    def test_nobody_is_told_to_start_it_again(self) -> None:
+        self.cluster.kill(4)
+        self.work(20)
+        advice = " ".join(each.text for each in self.cluster.all_incidents()[-1].advice)
+        self.assertIn("Do not start node 4", advice)
+        self.assertNotIn("Start node 4", advice)
+
+    def test_an_old_node_that_restarts_with_the_higher_number_was_not_added(self) -> None:
+        members = self.cluster.folds.cluster.members.evidence
+        self.assertEqual(added_nodes(members), {4})
+        self.assertEqual(added_nodes({1: members[1], 2: members[2], 3: members[4]}), set())
+
+    def test_its_shards_are_not_opened(self) -> None:
+        answers = answers_of(self.cluster)
+        self.assertIn("election storm", answers.open_shards(4)["doubt"])
+        self.assertEqual((answers.open_shards(4)["in_use"], answers.open_shards(1)["in_use"]), ([], [0, 1]))
 
     def test_it_may_be_stopped_also_in_the_storm_that_it_causes(self) -> None:
         for term in (2, 3, 4):

@@ -91,7 +91,7 @@ async def _ask(question: RepeatedQuestion[OpenShards], until_s: float) -> OpenSh
     """Return the first answer without a doubt. :raises DaemonError: there is none by ``until_s``."""
     answer = await question.ask(until_s)
     if answer["doubt"] is not None:
-        raise DaemonError(f"the shards in use are not known. {answer['doubt']}")
+        raise DaemonError(f"the shards are not opened. {answer['doubt']}")
     return answer
 
 

@@ -14,6 +14,7 @@ from vizd.diagnosis.incidents.text.advice import action_against
 from vizd.diagnosis.incidents.text.node_advice import free_space_texts
 from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.diagnosis.incidents.tracking.restarts import restarts_before
+from vizd.diagnosis.verdicts.nodes.voting import added_nodes
 from vizd.diagnosis.verdicts.phrases import shard_count, shards_text
 from vizd.diagnosis.verdicts.stops.obstacles import DOUBTS, FAULTS, FINAL, UNSETTLED, Obstacle
 from vizd.diagnosis.verdicts.stops.open_shards import open_anywhere, open_on
@@ -134,6 +135,9 @@ class StopAnswers:
             answer["doubt"] = self._doubt or "An incident file has no running nodes."
         elif self._judge.has_just_started:
             answer["doubt"] = self._sentence(Obstacle.JUST_STARTED.reason, Blame())
+        elif node in added_nodes(cluster.members.evidence):
+            template = "The others do not count {node} as a voter, so it would begin an election storm in each shard."
+            answer["doubt"] = self._labels.clause(template, {node})
         else:
             answer["in_use"] = sorted(open_anywhere(cluster))
             # Otherwise the daemon may not have noticed a restart yet, and would list the shards of the old process.

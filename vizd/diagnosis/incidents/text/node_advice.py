@@ -17,6 +17,7 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.nodes.members import GONE
 from vizd.diagnosis.verdicts.nodes.partitions import Sides
+from vizd.diagnosis.verdicts.nodes.voting import added_nodes
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED, all_of, inflected, joined, shard_count
 from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 from vizd.eventlog.marks import CLOSED, SILENT
@@ -109,6 +110,8 @@ def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lo
     labels = members.labels
     ended = {absence.node for absence in absences if members.liveness(absence.node) == GONE}
     to_start = {node for node in ended if not members.is_talking(node)}
+    added = to_start & added_nodes(members.evidence) if to_start else set()
+    to_start -= added
     needed = to_start if lost.shard_count else {node for node in to_start if _may_have_replicas(cluster, node)}
     unneeded = to_start - needed
     unwatched = members.unwatched & {absence.node for absence in absences if absence.kind == SILENT}
@@ -132,6 +135,9 @@ def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lo
             yield Advice(labels.clause(rule.advice.action, nodes))
     if unwatched:
         yield Advice(labels.clause("Add {node} to --watch, if [it is|they are] missing there.", unwatched))
+    if added:
+        template = "Do not start {node}: the others do not count [it|them] as [a voter|voters]. Run vizctl forget."
+        yield Advice(labels.clause(template, added))
     if unneeded:
         template = "No shard has a replica on {node}. Start [it|them] only if you still need [it|them]."
         yield Advice(labels.clause(template, unneeded))

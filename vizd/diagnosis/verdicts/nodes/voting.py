@@ -4,12 +4,13 @@ The replicas that the daemon has seen are only a lower bound. In NoriKV, each se
 it opens the shard.
 """
 
-from collections.abc import Collection
+from collections import Counter
+from collections.abc import Collection, Mapping
 from typing import NamedTuple, Self
 
 from vizd.diagnosis.verdicts.nodes.node_evidence import Member
 
-__all__ = ["Voting"]
+__all__ = ["Voting", "added_nodes"]
 
 
 class Voting(NamedTuple):
@@ -33,3 +34,16 @@ class Voting(NamedTuple):
         # The engines that publish beside watched nodes belong to the same cluster.
         publishing = sum(member.address is None and member.reports_engines for member in members)
         return cls(stated, watched + publishing)
+
+
+def added_nodes(members: Mapping[int, Member]) -> set[int]:
+    """Return the members that were added to a running cluster, whose voters do not include them.
+
+    Such a node states a higher number of voters than the others. So does an old node that has restarted with a longer
+    list of seeds, and that one is needed. The difference is whether the others are as many as they state.
+    """
+    counts = Counter(member.voters for member in members.values() if member.voters)
+    fewest = min(counts, default=0)
+    if counts[fewest] < fewest:
+        return set()
+    return {node for node, member in members.items() if member.voters > fewest}
