@@ -1,5 +1,6 @@
 """Tests of ``tests.parallel``."""
 
+import re
 import signal
 import subprocess
 import sys
@@ -50,6 +51,22 @@ class Tests(SynchronousTestCase):
     def test_with_program_that_is_expected_to_fail(self):
         self.assertRaises(OSError, subprocess.run, ["false"])
 """
+_TESTS_WITH_LOAD = """
+import subprocess, sys, unittest
+
+WORK = "import time\\nwhile time.process_time() < 0.5: pass"
+WORK_AND_STAY = f"{WORK}\\nprint(flush=True); import sys; sys.stdin.read()"
+running = []
+
+class Tests(unittest.TestCase):
+    def test_with_a_child_that_ends(self):
+        subprocess.run([sys.executable, "-c", WORK], check=True)
+
+    def test_with_a_grandchild_that_stays(self):
+        command = ["sh", "-c", '"$@"; exit', "sh", sys.executable, "-c", WORK_AND_STAY]
+        running.append(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        running[0].stdout.readline()
+"""
 
 
 class ParallelTests(SynchronousTestCase):
@@ -82,6 +99,11 @@ class ParallelTests(SynchronousTestCase):
     def test_a_quick_run_has_the_short_groups_the_new_ones_and_that_with_a_daemon(self) -> None:
         groups = [("long", "shared"), ("short",), ("new",), ("tests.test_smoke",)]
         self.assertEqual(quick_groups(groups, {"long": 60, "short": 3, "tests.test_smoke": 60}), groups[1:])
+
+    def test_the_cpu_time_of_a_group_includes_programs_that_have_ended_and_that_still_run(self) -> None:
+        ran = self.run_modules(test_load=_TESTS_WITH_LOAD)
+        [cpu_s] = re.findall(r"CPU +([\d.]+) s  test_load", ran.stdout)
+        self.assertGreaterEqual(float(cpu_s), 1)
 
     def test_failed_tests_and_modules_that_cannot_be_imported_fail_the_run(self) -> None:
         ran = self.run_modules(test_two=_TESTS, test_broken="import what_is_missing")

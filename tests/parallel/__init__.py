@@ -7,6 +7,7 @@ Each line shows how far the run is, and about how long the rest will take. The l
 """
 
 import argparse
+import contextlib
 import faulthandler
 import gc
 import importlib
@@ -96,7 +97,7 @@ class Result:
     """The result of a group of modules.
 
     :ivar without_program: the number of tests that were skipped because a program is not installed.
-    :ivar cpu_s: the processor time, with that of the programs that have ended.
+    :ivar cpu_s: the processor time, with that of all programs, also of those that still run.
     :ivar report: the output of trial, then the standard error.
     """
 
@@ -152,9 +153,20 @@ def _prepare_process(is_quick: bool) -> None:
         sys.addaudithook(_program_guard)
 
 
-def _cpu_s() -> float:
-    times = os.times()
-    return times.user + times.system + times.children_user + times.children_system
+def tree_cpu_s(pid: int) -> float:
+    """Return the processor time of a process and of all its descendants, running or ended."""
+    process = Path(f"/proc/{pid}")
+    try:
+        fields_after_name = (process / "stat").read_text(errors="replace").rpartition(")")[2].split()
+    except OSError:  # It has just ended.
+        return 0
+    # User and system time: first its own, then that of the children for which it has waited.
+    ticks = sum(map(int, fields_after_name[11:15]))
+    children = []
+    for of_thread in process.glob("task/*/children"):
+        with contextlib.suppress(OSError):
+            children += of_thread.read_text().split()
+    return ticks / os.sysconf("SC_CLK_TCK") + sum(tree_cpu_s(int(child)) for child in children)
 
 
 def _run_trial(names: Sequence[str], directory: str, report: io.StringIO) -> Reporter:
@@ -185,7 +197,7 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
     gc.collect()
     gc.freeze()  # The modules and the shared scenarios of earlier groups.
     started_s = time.monotonic()
-    cpu_before_s = _cpu_s()
+    cpu_before_s = tree_cpu_s(os.getpid())
     report = io.StringIO()
     reporter = _run_trial(names, directory, report)
     skip_reasons = [str(reason) for _, reason in reporter.skips]
@@ -195,7 +207,7 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
         skipped=len(skip_reasons),
         without_program=sum(reason.startswith(MissingProgramError.PREFIX) for reason in skip_reasons),
         seconds=time.monotonic() - started_s,
-        cpu_s=_cpu_s() - cpu_before_s,
+        cpu_s=tree_cpu_s(os.getpid()) - cpu_before_s,
         report=report.getvalue(),
     )
 
