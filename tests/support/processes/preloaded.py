@@ -30,14 +30,14 @@ from tests.support.processes.child import WAIT_LIMIT_S, Child
 __all__ = ["PreloadedProcess", "can_run", "run"]
 
 MODULES = (
-    "twisted.scripts.twistd", "twisted.plugins.vizd_plugin", "vizd.tap", "vizd.service",
-    "vizd.eventlog.disk.log", "vizd.cli.main",
+    "twisted.scripts.twistd", "vizd.tap", "vizd.service", "vizd.eventlog.disk.log", "vizd.cli.main",
     "vizd.cli.top.screen", "vizd.client.api", "vizd.client.subscriber", "rich.table", "rich.progress",
     "vizd.sim.runner", "vizd.sim.cluster", "vizd.cli.commands.replay", "vizd.incident_file.log", "vizd.watch.watcher",
+    "vizd.diagnosis.notify.receivers_file",
     # Libraries import these at their first use. httpcore imports all of Trio, which Selenium installs.
     "httpcore", "anyio._backends._asyncio", "encodings.idna", "twisted.cred.strcred", "unittest",
-    "twisted.application.internet", "twisted.internet.epollreactor", "twisted.plugins.twisted_words",
-    "twisted.plugins.twisted_trial", "hiredis", "grpc._channel",
+    "twisted.application.internet", "twisted.internet.epollreactor", "twisted.internet.testing", "hiredis",
+    "grpc._channel",
 )  # fmt: skip
 PROGRAMS = {"twistd": ("twisted.scripts.twistd", "run"), "vizctl": ("vizd.cli.main", "main")}
 MAX_REQUEST_BYTES = 1 << 20
@@ -151,15 +151,22 @@ def _set_process_option(option: int, value: int) -> None:
     ctypes.CDLL(None, use_errno=True).prctl(option, value, 0, 0, 0)
 
 
-def _serve(connection: socket.socket) -> None:
-    """Fork this process for each request, until the connection is closed."""
+def _preload() -> None:
+    """Do the work that each program would repeat."""
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # As in ``vizd.tap``, which sets it after this import.
     for name in MODULES:
         importlib.import_module(name)
     importlib.import_module("vizd.web.endpoints.static_files").built_in_page()  # Half of the start of a daemon.
+    importlib.import_module("vizd.diagnosis.notify.plugins").load_plugin("json://host")  # Apprise imports all plugins.
+    list(importlib.import_module("twisted.scripts.twistd").ServerOptions().subCommands)  # So does twistd.
     ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # OpenSSL prepares its algorithms for the first context.
     assert "twisted.internet.reactor" not in sys.modules, "the programs would share its epoll descriptor"
     gc.freeze()  # Otherwise each program copies the memory of these modules when it collects garbage.
+
+
+def _serve(connection: socket.socket) -> None:
+    """Fork this process for each request, until the connection is closed."""
+    _preload()
     while True:
         data, ancillary, _, _ = connection.recvmsg(MAX_REQUEST_BYTES, socket.CMSG_SPACE(3 * 4))
         if not data:
