@@ -6,6 +6,8 @@ import time
 from collections.abc import Callable
 
 TIMEOUT_S = 60
+_SHORTEST_PAUSE_S, _LONGEST_PAUSE_S = 0.02, 0.1
+"""Between two checks. With the shortest pause, requests for the stats of a daemon need a tenth of a core."""
 
 
 def wait_until(
@@ -16,12 +18,13 @@ def wait_until(
     :param explain: returns the text for the error. The default is the source code of ``is_so``.
     :raises AssertionError: the time is over.
     """
-    give_up_s = time.monotonic() + timeout_s
+    began_s = time.monotonic()
     while not is_so():
-        if time.monotonic() >= give_up_s:
+        waited_s = time.monotonic() - began_s
+        if waited_s >= timeout_s:
             explanation = explain() if explain else source_of(is_so)
             raise AssertionError(f"timed out after {timeout_s:g} s while waiting for:\n{explanation}")
-        time.sleep(0.02)  # Leaves the processor to the daemon.
+        time.sleep(min(_SHORTEST_PAUSE_S + waited_s / 10, _LONGEST_PAUSE_S))
 
 
 def source_of(condition: Callable[..., object]) -> str:
