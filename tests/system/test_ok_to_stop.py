@@ -16,6 +16,7 @@ from tests.support.ports import reserved_port
 from tests.support.processes import idle_node
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import Daemon
+from tests.support.processes.preloaded import PreloadedProcess
 from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
@@ -60,12 +61,15 @@ class NodesCase(VizctlCase):
         self.addCleanup(self.daemon.kill)
         return self.daemon
 
-    def start_node(self, name: str, daemon: Daemon, shards: Iterable[int] = IN_USE) -> Child:
+    def start_node(self, name: str, daemon: Daemon, shards: Iterable[int] = IN_USE) -> PreloadedProcess:
         self.http_ports[name] = reserved_port()
         (self.place / f"{name}.port").write_text(str(self.http_ports[name]))
         (self.place / f"{name}.open").write_text(" ".join(map(str, shards)))
-        command = [sys.executable, idle_node.__file__, name, f"127.0.0.1:{daemon.grpc_port}"]
-        node = Child(command, cwd=self.place, stderr=subprocess.DEVNULL)
+        with Path(os.devnull).open("wb") as nowhere:
+            node = PreloadedProcess(
+                idle_node.__name__, name, f"127.0.0.1:{daemon.grpc_port}",
+                cwd=str(self.place), environment=os.environ, stdout=nowhere.fileno(), stderr=nowhere.fileno(),
+            )  # fmt: skip
         self.addCleanup(node.wait)
         self.addCleanup(node.kill)
         return node
