@@ -65,7 +65,8 @@ class StorageEngine:
     :ivar is_open: whether it is running, provided that its node is up.
     :ivar max_writes: while it is stalled, the number of writes that it ends in a second; otherwise ``None``.
     :ivar has_missed_writes: its shard has had writes while it was not in the majority, and it has not stored them yet.
-    :ivar owed_writes: the number of writes that another replica has begun, and this one has not.
+    :ivar owed_writes: the number of writes that the others have applied while it was not in the majority.
+    :ivar held_writes: the number of writes that the stall of another replica holds back.
     :ivar write_counter: counts its writes, if its node reports these.
     :cvar compactor_type: the class of its compactor. A subclass may name another one.
     :cvar pressure_type: the same for its write pressure.
@@ -88,6 +89,7 @@ class StorageEngine:
         self.max_writes: int | None = None
         self.has_missed_writes = False
         self.owed_writes = 0
+        self.held_writes = 0
         self.write_counter = WriteCounter()
         self._context = context
         self._disk = disk

@@ -60,7 +60,9 @@ def report_probes_and_counters(cluster: ScenarioCluster) -> None:
                 cluster.context.report(node, VizEvent.FromString(engine.encode_fsync(_USUAL_MS)))
             engine.has_missed_writes = not is_in_majority and (engine.has_missed_writes or writes > 0)
             if not is_in_majority:
-                engine.owed_writes += writes
+                let_through = _let_through(cluster, group, writes)
+                engine.owed_writes += let_through
+                engine.held_writes += writes - let_through
             if node not in stopped_nodes:
                 _report_counters(cluster, group, engine, writes if is_in_majority else 0)
 
@@ -78,18 +80,28 @@ def _probe_result(cluster: ScenarioCluster, node: int) -> LsmEvt:
     return _success(free_gib=40 + node % 10 * 5, slowness=cluster.disks[node].slowness)
 
 
+def _let_through(cluster: ScenarioCluster, group: RaftGroup, writes: int) -> int:
+    """Return how many writes of a second pass the stalled replicas of a shard."""
+    if cluster.takes_writes(group.shard):
+        return writes
+    limits = (cluster.engines[node, group.shard].max_writes for node in group.replicas)
+    return min([writes, *(limit for limit in limits if limit is not None)])
+
+
 def _report_counters(cluster: ScenarioCluster, group: RaftGroup, engine: StorageEngine, writes: int) -> None:
     """Report the counters of a replica that could get so many writes. The leader also serves reads."""
     node = engine.node
     caught_up = 0
+    # A replica applies its log in order, so what it has missed comes before any new write.
+    if node in group.majority:
+        caught_up, engine.owed_writes = engine.owed_writes, 0
     if engine.max_writes is None and not cluster.takes_writes(group.shard):
-        # It gets only what the stalled replicas let through.
-        limits = (cluster.engines[other, group.shard].max_writes for other in group.replicas)
-        let_through = min([writes, *(limit for limit in limits if limit is not None)])
-        engine.owed_writes += writes - let_through
+        let_through = _let_through(cluster, group, writes)
+        engine.held_writes += writes - let_through
         writes = let_through
     elif node in group.majority:
-        caught_up, engine.owed_writes = engine.owed_writes, 0
+        caught_up += engine.held_writes
+        engine.held_writes = 0
     begun, ended, overdue = engine.write_counter.count_second(writes, engine.max_writes)
     begun += caught_up
     ended += caught_up
