@@ -48,7 +48,7 @@ class ComparisonTests(PageTestCase):
 
     def open_link(self, script: str) -> None:
         """Open the comparison of the last 30 s with an hour earlier. ``script`` runs before the page."""
-        self.page = self.open()
+        self.page = self.open("/health")
         self.page.command("Page.addScriptToEvaluateOnNewDocument", source=script)
         span = f"{self.end_ms - 30_000}-{self.end_ms}"
         self.page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?compare={span}&with=hour")

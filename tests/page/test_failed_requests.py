@@ -18,7 +18,7 @@ class FailedRequestTests(PageTestCase):
         super().setUp()
         self.tell(self.connect(), alive(1), elected(1, 1))
         self.newest_ms = self.daemon.get("/api/stats")[1]["newest_event_ms"]
-        self.page = self.open()
+        self.page = self.open("/health")
 
     def visit(self, query: str) -> None:
         self.page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?{query}")

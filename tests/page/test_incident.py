@@ -41,10 +41,6 @@ window.WebSocket = class extends PlainSocket {
     constructor(url, ...rest) { super(String(url).replace('incidents=true', ''), ...rest) }
 }
 """
-_FASTER_TIMEOUT = """
-const original = setTimeout
-window.setTimeout = (act, ms) => original(act, ms === 15_000 ? window.silenceMs ?? ms : ms)
-"""
 _CLICK_TWICE_WITH_SLOW_SEARCH = """
 const [step, plainFetch] = [arguments[0], fetch]
 const {promise: released, resolve: release} = Promise.withResolvers()
@@ -77,10 +73,6 @@ window.Notification = class {
     close() { window.isClosed = true }
 }
 document.hasFocus = () => false
-"""
-_TEN_SECONDS_LATER = """
-const now = performance.now.bind(performance)
-performance.now = () => now() + 10_000
 """
 
 
@@ -335,13 +327,12 @@ class BrowserTests(DeadNodeCase):
     def test_a_download_shows_its_progress_and_ends_when_no_data_arrives(self) -> None:
         proxy = Proxy(self.daemon.http_port)
         self.addCleanup(proxy.close)
-        page = self.prepared(_FASTER_TIMEOUT)
-        page.visit(f"http://127.0.0.1:{proxy.port}/")
+        page = self.open(port=proxy.port)
         page.wait_for("the incident is shown", lambda: page.find(".step"))
         proxy.hold()
-        page.run("window.silenceMs = 200")
         notice = page.run("document.querySelector('#save-file').click(); return notice.textContent")
         self.assertEqual(notice, "Loading the events: 0 B.")
+        page.skip_time(15)
         page.wait_for("it says why", lambda: page.text("#notice") == "Not saved: no data has arrived for 15 s")
 
     def test_a_browser_that_has_the_permission_but_cannot_notify_says_so(self) -> None:
@@ -361,7 +352,7 @@ class BrowserTests(DeadNodeCase):
 
     def test_if_a_proxy_blocks_websockets_the_page_says_so_and_shows_the_cluster(self) -> None:
         page = self.open(port=self.port_without_websockets())
-        page.wait_for("the proxy is named", lambda: "proxy" in page.part("header"))
+        page.fast_forward("the proxy is named", lambda: "proxy" in page.part("header"))
         page.wait_for("the incident is shown", lambda: "Node 3 " in page.part("headline") and page.find(".step"))
         page.wait_for("it is live", lambda: page.mode == "live")
 
@@ -389,7 +380,7 @@ class BackgroundTests(PageTestCase):
         # No further data arrives, so only a timer can close the notification.
         self.daemon.kill()
         page.wait_for("the page has no data", lambda: page.driver.title.startswith("No data"))
-        page.run(_TEN_SECONDS_LATER)
+        page.skip_time(10)
         page.wait_for("the notification is closed", lambda: page.run("return window.isClosed"))
         self.assertEqual(page.run("return notifications"), ["Node 3 died"])
 

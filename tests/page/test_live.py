@@ -29,19 +29,18 @@ return [...document.querySelectorAll("a, button, input, [tabindex='0']")]
 """
 """Returns the focusable elements that have no name for a screen reader."""
 _BAR_COUNTS = "return [...document.querySelectorAll('.bars .count')].map(each => each.textContent)"
-_SINCE_COVERAGE_MS = """
-const last = performance.getEntriesByType("resource").findLast(each => each.name.includes("api/coverage"));
-return last ? performance.now() - last.responseEnd : 0
+_NOTE_COVERAGE = """
+const plainFetch = fetch
+window.fetch = (url, options) => plainFetch(url, options).finally(() => {
+    if (String(url).includes("api/coverage")) window.coverageAt = performance.now()
+})
 """
-
-
 _FILES_BEFORE_DATA = """
 return performance.getEntriesByType("resource")
     .filter(each => each.initiatorType !== "fetch")  // Nothing waits for the check whether the page is upgraded.
     .filter(each => each.startTime < window.firstDataMs && /[.](js|css)\\b/.test(each.name)).map(each => each.name)
 """
 _STOP_THE_CLOCK = "const now = performance.now(); performance.now = () => now"
-_SKIP_A_MINUTE = "const plain = performance.now.bind(performance); performance.now = () => plain() + 60_000"
 
 
 def first_data_s(page: Page) -> float:
@@ -209,7 +208,9 @@ class CalmTests(PageTestCase):
         self.tell(self.connect(1), alive(1), elected(1, 1))
         page = self.open()
         page.first_data_ms()
-        page.wait_for("it waits longer than usual", lambda: page.run(_SINCE_COVERAGE_MS) > 3_000)
+        page.run(_NOTE_COVERAGE)
+        has_waited = "return performance.now() - window.coverageAt > 5_000 && !testClock.awaitsDaemon()"
+        page.fast_forward("it waits longer than usual", lambda: page.run(has_waited))
         page.run(_STOP_THE_CLOCK)  # No request becomes due by time.
         self.tell(self.connect(2, "second"), event_json("Wal.Fsync", node=2))
         page.wait_for("the node has its name", lambda: "second" in page.part("nodes"))
@@ -368,7 +369,7 @@ class ConnectionTests(PageTestCase):
     def test_after_a_long_interruption_it_connects_over_a_slow_line(self) -> None:
         self.proxy.hold()
         self.page.wait_for("it is stale", lambda: self.page.mode == "stale")
-        self.page.run(_SKIP_A_MINUTE)
+        self.page.skip_time(60)
         self.proxy.slow(self.proxy.up, self.proxy.down, delay_s=0.3)
         self.proxy.release(self.daemon.http_port)
         self.page.wait_for("it is live", lambda: self.page.mode == "live")

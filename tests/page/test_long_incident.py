@@ -91,7 +91,7 @@ class LongIncidentCase(PageTestCase):
     def assert_stays_on_live_page(self, page: Page) -> None:
         page.run("performance.clearResourceTimings()")
         # A page that leaves does so long before it has polled twice.
-        page.wait_for("it has polled twice", lambda: page.count_requests("api/coverage") >= 2)
+        page.fast_forward("it has polled twice", lambda: page.count_requests("api/coverage") >= 2)
         self.assertEqual(page.run("return location.pathname"), "/")
         self.assertIn("Node 3 came back", page.part("story"))
 

@@ -68,7 +68,7 @@ class NotifiedTests(NotifiedCase):
         self.revive(2)
         page.wait_for("a retry has another title", lambda: self.paged_titles()[-1] != failed_title, 30)
         self.pager.status = 200
-        page.wait_for("one was delivered", lambda: re.search("instead|late,", page.text(".notified")), 30)
+        page.fast_forward("one was delivered", lambda: re.search("instead|late,", page.text(".notified")), 30)
         sent_title = self.paged_titles()[-1]
         instead = rf"“{re.escape(failed_title)}” A later one reached <b>Pager</b> instead, at {_CLOCK}: "
         self.assertRegex(page.text(".notified"), rf"{instead}“{re.escape(sent_title)}”")
@@ -79,21 +79,21 @@ class NotifiedTests(NotifiedCase):
         self.pager.status = 503
         self.revive(3)
         failed = "The message about the end has not reached <b>Pager</b>"
-        page.wait_for("the story has it", lambda: failed in page.text(".notified"), 30)
+        page.fast_forward("the story has it", lambda: failed in page.text(".notified"), 30)
 
     def test_the_story_says_which_page_has_failed_and_then_that_it_came_late(self) -> None:
         self.pager.status = 503
         self.kill(2)
         self.pager.titles(2)
         page = self.open()
-        page.wait_for("it has failed", lambda: "has not reached <b>Pager</b>" in page.text(".notified"))
+        page.fast_forward("it has failed", lambda: "has not reached <b>Pager</b>" in page.text(".notified"))
         paged = rf"^Paged <b>Pager</b> at {_CLOCK}\. "
         about_outage = rf"\(first tried at {_CLOCK}\)[^“]*: “CRITICAL: [^”]*2[^”]*”"
         self.assertRegex(page.text(".notified"), rf"{paged}.*has not reached <b>Pager</b> {about_outage}")
         self.assertIn("has not reached line 2 (JSON)", page.text(".notified"))
 
         self.pager.status = 200
-        page.wait_for("it came late", lambda: "reached <b>Pager</b> late" in page.text(".notified"))
+        page.fast_forward("it came late", lambda: "reached <b>Pager</b> late" in page.text(".notified"))
         self.assertRegex(page.text(".notified"), rf"{paged}.*late, at {_CLOCK} {about_outage}")
 
 

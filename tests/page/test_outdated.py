@@ -119,7 +119,7 @@ class OldDataTests(ThreeNodesCase):
         page = self.open("/?shard=1&view=table")
         page.wait_for("the shard is shown", lambda: "Led by" in page.part("shard") and "events/s" in page.text("#rate"))
         self.daemon.kill()
-        page.wait_for("it is stale", lambda: page.mode == "stale")
+        page.fast_forward("it is stale", lambda: page.mode == "stale")
         self.assertRegex(page.text("[data-part=shard] .panel-heading p"), r"^At [\d:]+: ")
         self.assertEqual(page.text("#rate"), "")
         self.assertNotIn("live", page.find("#timeline-plot")[0].get_attribute("aria-valuetext"))
@@ -136,7 +136,7 @@ class OldDataTests(ThreeNodesCase):
         visit_with_break(page, f"http://127.0.0.1:{self.daemon.http_port}/", ["GET /api/incidents$"], FAILS)
         page.wait_for("all is well", lambda: "are up" in page.part("headline") and page.text("#clock"))
         set_break(page, [""], HANGS)
-        page.wait_for("it is stale", lambda: "has had no data" in page.part("headline"))
+        page.fast_forward("it is stale", lambda: "has had no data" in page.part("headline"))
         self.kill(3)
         self.daemon.wait_until(lambda: "died" in self.daemon.get("/api/incidents")[1]["summary"]["title"])
         silent_since = page.text("#clock")
@@ -160,7 +160,7 @@ class OldDataTests(ThreeNodesCase):
         page.press(" ")
         page.wait_for("the claim ends at the shown time", lambda: "None from" in page.part("calm"))
         self.daemon.kill()
-        page.wait_for("it says why", lambda: "ow: this page gets no data" in page.part("second"))
+        page.fast_forward("it says why", lambda: "ow: this page gets no data" in page.part("second"))
 
 
 class TimeWithoutDataTests(ThreeNodesCase):
@@ -181,12 +181,12 @@ class TimeWithoutDataTests(ThreeNodesCase):
         self.daemon.wait_for_stats(lambda stats: stats["connected_clients"] == 2)
         page.run(RECORD_HEADERS)
         self.daemon.end()
-        page.wait_for("it has no data", lambda: "has had no data" in page.part("headline"))
+        page.fast_forward("it has no data", lambda: "has had no data" in page.part("headline"))
         headers = page.run("return [...headers].join()")
         self.assertIn("has had no data", headers)
         self.assertNotRegex(headers, "[Nn]o node|proxy")
         page.press(Keys.LEFT)
-        page.wait_for("it says why", lambda: "The daemon does not answer." in page.part("headline"))
+        page.fast_forward("it says why", lambda: "The daemon does not answer." in page.part("headline"))
         self.assertNotRegex(page.run("return document.body.innerText"), "(?i)loading")
 
 

@@ -79,7 +79,7 @@ class NginxTests(PageTestCase):
     def test_the_wall_has_no_data_from_the_death_of_the_daemon_until_its_return(self) -> None:
         page = self.open_behind_nginx("/?wall")
         self.daemon.kill()
-        page.wait_for("it stays grey", lambda: seconds_without_data(page.text("#wall h1")) >= SEVERAL_RETRIES_S)
+        page.fast_forward("it stays grey", lambda: seconds_without_data(page.text("#wall h1")) >= SEVERAL_RETRIES_S)
         self.assertEqual((page.mode, page.driver.title), ("stale", NO_DATA))
 
         self.daemon = self.start_daemon("--port", str(self.daemon.http_port))
@@ -109,22 +109,22 @@ class NginxTests(PageTestCase):
     def test_after_a_login_has_expired_the_wall_says_why_it_knows_no_node(self) -> None:
         page = self.open_behind_nginx("/?wall")
         self.expired.touch()
-        page.wait_for("it says why", lambda: "If a login has expired" in page.text("#wall .label"))
+        page.fast_forward("it says why", lambda: "If a login has expired" in page.text("#wall .label"))
         self.assertNotIn("up", page.text("#wall .tiles"))
 
     def test_the_title_of_a_background_tab_has_no_data_after_the_death_of_the_daemon(self) -> None:
         page = self.open_behind_nginx("/")
         page.run(HIDE_TAB)
         self.daemon.kill()
-        page.wait_for("the title says so", lambda: page.driver.title == NO_DATA)
+        page.fast_forward("the title says so", lambda: page.driver.title == NO_DATA)
 
     def test_a_page_that_polls_has_no_data_during_a_404_and_then_shows_a_death(self) -> None:
         page = self.open_behind_nginx("/?events=true", passes_websockets=False)
         page.wait_for("it polls", lambda: "New data arrives every 2 s" in page.part("second"))
         self.no_route.touch()
-        page.wait_for("it has no data", lambda: seconds_without_data(page.part("headline")))
+        page.fast_forward("it has no data", lambda: seconds_without_data(page.part("headline")))
         self.assertNotIn("New data arrives", page.part("second"))
-        page.wait_for("the table says why", lambda: "Not loaded: HTTP 404" in page.part("events"))
+        page.fast_forward("the table says why", lambda: "Not loaded: HTTP 404" in page.part("events"))
 
         self.no_route.unlink()
         self.kill_node_3()
@@ -139,7 +139,7 @@ class NginxTests(PageTestCase):
         page.wait_for("the past is shown", lambda: page.part("headline").startswith("At "))
         page.wait_for("it still polls", lambda: "New data arrives" in page.part("second"))
         self.daemon.kill()
-        page.wait_for("it is grey", lambda: page.find("html[data-stale]"))
+        page.fast_forward("it is grey", lambda: page.find("html[data-stale]"))
         self.assertNotIn("New data arrives", page.part("second"))
 
     def test_a_page_that_has_just_begun_to_poll_shows_a_death_with_its_next_polls(self) -> None:

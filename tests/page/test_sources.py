@@ -16,7 +16,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.durations import record_duration
 from tests.support.events.decoded import event_json
-from tests.support.page.breaks import CUT, FAILS, HANGS, click_impatiently, requested, set_break, visit_with_break
+from tests.support.page.breaks import CUT, FAILS, HANGS, requested, set_break, visit_with_break
 from tests.support.page.case import STOPPED_SERVER, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.on_call import ANA, Night, is_in_sight, sign_in
@@ -198,15 +198,15 @@ class SourceTests(BreakCase):
         for mode, reason in REASONS.items():
             set_break(self.page, patterns, mode)
             for row in rows:
-                self.page.wait_for(f"{row.subject}: {reason}", functools.partial(self.is_named, row, reason), 30)
+                self.page.fast_forward(f"{row.subject}: {reason}", functools.partial(self.is_named, row, reason), 30)
             if mode in checks:
-                self.page.wait_for(f"the view says that it {mode}", checks[mode])
+                self.page.fast_forward(f"the view says that it {mode}", checks[mode])
         set_break(self.page)
         self.wait_for_recovery()
 
     def wait_for_recovery(self) -> None:
         page = self.page
-        page.wait_for("it has recovered", lambda: not page.text("#source-notes") and page.mode != "stale")
+        page.fast_forward("it has recovered", lambda: not page.text("#source-notes") and page.mode != "stale")
         self.assertEqual(page.find("[data-overdue]"), [])
 
     def test_the_present(self) -> None:
@@ -250,7 +250,7 @@ class SourceTests(BreakCase):
         self.page.shown(".step").click()
         for mode, reason in REASONS.items():
             set_break(self.page, [row.pattern], mode)
-            self.page.wait_for(reason, functools.partial(self.is_named, row, reason))
+            self.page.fast_forward(reason, functools.partial(self.is_named, row, reason))
         set_break(self.page)
         self.wait_for_recovery()
         self.page.wait_for("the step is shown", lambda: self.page.part("headline").startswith("At "))
@@ -270,27 +270,26 @@ class SourceTests(BreakCase):
         for shard, mode in enumerate(REASONS):
             set_break(page, [TABLE_SOCKET], mode)
             self.tell(node, elected(shard, 1, term=70 + shard))
-            page.wait_for("it polls", lambda: "is interrupted" in page.text(".event-status"))
-            page.wait_for("it has the event", lambda shard=shard: f"term {70 + shard}" in page.part("events"))
+            page.fast_forward("it polls", lambda: "is interrupted" in page.text(".event-status"))
+            page.fast_forward("it has the event", lambda shard=shard: f"term {70 + shard}" in page.part("events"))
         set_break(page)
-        page.wait_for("it follows again", lambda: "Following" in page.text(".event-status"))
+        page.fast_forward("it follows again", lambda: "Following" in page.text(".event-status"))
 
-    def wait_for_polls(self) -> None:
-        page = self.page
-        page.wait_for("it polls", lambda: page.mode == "live" and "No WebSocket" in page.part("second"))
+    def is_polling(self) -> bool:
+        return self.page.mode == "live" and "No WebSocket" in self.page.part("second")
 
     def test_the_socket_of_the_page_from_its_start(self) -> None:
         page = self.page
         for mode in REASONS:
             visit_with_break(page, f"http://127.0.0.1:{self.daemon.http_port}/", [MAIN_SOCKET], mode)
-            self.wait_for_polls()
+            page.fast_forward("it polls", self.is_polling)
             page.wait_for("it has the time and the incident", lambda: page.text("#clock") and page.find(".step"))
         set_break(page)
-        page.wait_for("it streams", lambda: page.mode == "live" and "No WebSocket" not in page.part("second"))
+        page.fast_forward("it streams", lambda: page.mode == "live" and "No WebSocket" not in page.part("second"))
 
     def test_the_wall_names_a_socket_that_fails(self) -> None:
         visit_with_break(self.page, f"http://127.0.0.1:{self.daemon.http_port}/?wall", [MAIN_SOCKET], FAILS)
-        self.page.wait_for("it says so", lambda: "No WebSocket" in self.page.text("#wall footer"))
+        self.page.fast_forward("it says so", lambda: "No WebSocket" in self.page.text("#wall footer"))
 
     def test_a_socket_that_hangs(self) -> None:
         page = self.page
@@ -301,14 +300,14 @@ class SourceTests(BreakCase):
         page.wait_for("all is well", lambda: "nodes are up" in page.part("headline") and page.text("#clock"))
         set_break(page, [MAIN_SOCKET], HANGS)
         broken_at = time.monotonic()
-        self.wait_for_polls()
+        page.wait_for("it polls", self.is_polling)
         record_duration("page-polls", time.monotonic() - broken_at)
         second.close(0)
         self.tell(first, event_json("Swim.Confirm", node=2), elected(1, 1))
         page.wait_for("the death is shown", lambda: page.part("headline").startswith("Node 2 died"))
         page.wait_for("so is the leader", lambda: page.leads("1", shard=1) and page.text("#live-word") == "Live")
         set_break(page)
-        page.wait_for("it streams", lambda: page.mode == "live" and "No WebSocket" not in page.part("second"))
+        page.fast_forward("it streams", lambda: page.mode == "live" and "No WebSocket" not in page.part("second"))
 
     def test_data_that_was_shown_gets_its_age_and_the_warning_stays_in_sight(self) -> None:
         page = self.page
@@ -316,14 +315,16 @@ class SourceTests(BreakCase):
         self.visit("/?node=2")
         page.wait_for("the lanes are shown", lambda: "Fsyncs" in page.text("[data-part=lanes] .labels"))
         set_break(page, [r"/api/storage\?nodes="], HANGS)
-        page.wait_for("it says so", lambda: re.search(r"Out of date .+: lanes since \d\d:", page.text("#source-notes")))
+        page.fast_forward(
+            "it says so", lambda: re.search(r"Out of date .+: lanes since \d\d:", page.text("#source-notes"))
+        )
         self.assertTrue(page.find("[data-part=lanes][data-overdue]"))
         page.run("scrollTo(0, 10000)")
         self.assertTrue(is_in_sight(page, "#past-mark"))
         self.assertIn("Out of date", page.text("#past-mark"))
 
         set_break(page, [""], HANGS)
-        page.wait_for("it is stale", lambda: page.mode == "stale" and "No data since" in page.text("#past-mark"))
+        page.fast_forward("it is stale", lambda: page.mode == "stale" and "No data since" in page.text("#past-mark"))
         for size in ((320, 568), (844, 390)):
             page.resize(*size)
             page.wait_for("it is in sight", lambda: page.run("scrollTo(0, 10000)") or is_in_sight(page, "#past-mark"))
@@ -339,8 +340,8 @@ class RequestOfUserTests(BreakCase):
     def check(self, pattern: str, button: str, place: str, hanging: str = "no data has arrived") -> None:
         for mode, reason in (REASONS | {HANGS: hanging}).items():
             set_break(self.page, [pattern], mode)
-            click_impatiently(self.page, button)
-            self.page.wait_for(f"{button}: {reason}", lambda reason=reason: reason in self.page.text(place))
+            self.page.run("document.querySelector(arguments[0]).click()", button)
+            self.page.fast_forward(f"{button}: {reason}", lambda reason=reason: reason in self.page.text(place))
         set_break(self.page)
 
     def test_each_says_why_it_has_failed_and_works_at_the_next_try(self) -> None:

@@ -55,10 +55,10 @@ class UnloadedTests(DeadNodeCase):
         self.visit("")
         page.wait_for("it has the stream", lambda: page.part("headline").startswith("Node 3 died"))
         set_break(page, ["SOCKET"], FAILS)
-        page.wait_for("it polls", lambda: "No WebSocket" in page.part("second"))
+        page.fast_forward("it polls", lambda: "No WebSocket" in page.part("second"))
         page.run(_RECORD_HEADLINES)
         set_break(page)
-        page.wait_for("it has the stream again", lambda: "No WebSocket" not in page.part("second"))
+        page.fast_forward("it has the stream again", lambda: "No WebSocket" not in page.part("second"))
         page.wait_for("it has caught up", lambda: page.mode == "live")
         self.assertEqual([each for each in page.run("return [...headlines]") if "no data" in each], [])
 

@@ -10,7 +10,6 @@ from tests.support.page.breaks import (
     end_break_for_new_requests,
     requested,
     set_break,
-    skip_waiting,
     visit_with_break,
 )
 from tests.support.page.case import DeadNodeCase
@@ -34,12 +33,18 @@ class WaitTests(DeadNodeCase):
     def visit(self, query: str, *hanging: str) -> None:
         visit_with_break(self.page, f"http://127.0.0.1:{self.daemon.http_port}/?{query}", hanging, HANGS)
 
+    def skip_waiting(self, seconds: int) -> None:
+        """Skip a multiple of 5 s. That is how often a request that hangs checks that the daemon is alive."""
+        for _ in range(seconds // 5):
+            self.page.skip_time(5)
+            self.page.wait_for_answers()
+
     def wait_long(self, pattern: str, buttons: str) -> None:
         """Wait until a request hangs and the page offers its buttons, after 15 s."""
         self.page.wait_for("it is requested", lambda: requested(self.page, pattern))
 
         def is_offered() -> bool:
-            skip_waiting(self.page, 5)
+            self.skip_waiting(5)
             return any(each.is_displayed() for each in self.page.find(f"{buttons} .repeat"))
 
         self.page.wait_for("the user can try again", is_offered)
@@ -54,7 +59,7 @@ class WaitTests(DeadNodeCase):
         self.assertNotRegex(page.run("return document.body.innerText"), "(?i)loading")
         count = len(requested(page, SHOWN_TIME))
         end_break_for_new_requests(page)
-        skip_waiting(page, 120)
+        self.skip_waiting(120)
         self.assertEqual(len(requested(page, SHOWN_TIME)), count)
         page.shown("#source-wait .repeat").click()
         page.wait_for("it is shown", lambda: page.part("headline").startswith("At ") and not page.text("#source-notes"))
@@ -72,11 +77,11 @@ class WaitTests(DeadNodeCase):
         page.wait_for("it hangs", lambda: len(requested(page, SHOWN_TIME)) > count)
         self.wait_long(SHOWN_TIME, "#source-wait")
         count = len(requested(page, SHOWN_TIME))
-        skip_waiting(page, 90)
+        self.skip_waiting(90)
         self.assertEqual(len(requested(page, SHOWN_TIME)), count + 2)
         clock = page.text("#clock")
         end_break_for_new_requests(page)
-        skip_waiting(page, 60)
+        self.skip_waiting(60)
         page.wait_for("it plays", lambda: page.text("#clock") != clock and not page.text("#source-notes"))
 
     def test_the_lanes_repeat_their_request_once_and_have_their_own_button(self) -> None:
@@ -86,7 +91,7 @@ class WaitTests(DeadNodeCase):
         self.forgiven = "status of 410"
         self.visit(f"at={self.at_ms - 60_000}&window=20s&node=2", LANES)
         self.wait_long(LANES, "#source-wait")
-        skip_waiting(page, 120)
+        self.skip_waiting(120)
         *_, first, repeated = requested(page, LANES)
         self.assertEqual((repeated, requested(page, LANES).count(first)), (first, 2))
         count = len(requested(page, LANES))

@@ -10,11 +10,9 @@ __all__ = [
     "CUT",
     "FAILS",
     "HANGS",
-    "click_impatiently",
     "end_break_for_new_requests",
     "requested",
     "set_break",
-    "skip_waiting",
     "visit_with_break",
 ]
 
@@ -54,38 +52,6 @@ window.WebSocket = class extends WebSocket {
     }
 };
 """
-_SKIPPABLE_TIMERS = """{
-const [plainSet, plainClear, timers] = [setTimeout, clearTimeout, new Map()];
-window.clearTimeout = id => { timers.delete(id); plainClear(id); };
-window.setTimeout = (run, ms) => {
-    const end = () => { clearTimeout(id); run(); };
-    const id = plainSet(end, ms);
-    if (ms >= 5000) timers.set(id, {end, dueAt: performance.now() + ms});
-    return id;
-};
-window.skipFiveSeconds = async () => {
-    const [fetchBefore, checks] = [window.fetch, []];
-    const readAhead = async response => {
-        const body = await response.json();
-        return Object.assign(response, {json: async () => body});
-    };
-    window.fetch = (...given) => checks[checks.push(fetchBefore(...given).then(readAhead)) - 1];
-    for (const [id, timer] of [...timers]) {
-        timer.dueAt -= 5000;
-        if (timers.has(id) && timer.dueAt <= performance.now()) timer.end();
-    }
-    window.fetch = fetchBefore;
-    await Promise.allSettled(checks);
-    await new Promise(resume => plainSet(resume));
-};
-}"""
-"""The timers of requests are those of 5 s or more. One that ends may check the daemon's health, which is awaited."""
-_CLICK_IMPATIENTLY = """
-const plainTimeout = window.setTimeout;
-window.setTimeout = (run, ms) => plainTimeout(run, ms / 10);
-document.querySelector(arguments[0]).click();
-window.setTimeout = plainTimeout;
-"""
 
 
 def visit_with_break(page: Page, url: str, patterns: Iterable[str] = (), mode: str | None = None) -> None:
@@ -93,7 +59,7 @@ def visit_with_break(page: Page, url: str, patterns: Iterable[str] = (), mode: s
 
     :param patterns: regular expressions for names such as ``GET /api/stats`` and ``SOCKET /ws/events?json=true``.
     """
-    source = _SCRIPT % (json.dumps(list(patterns)), json.dumps(mode)) + _SKIPPABLE_TIMERS
+    source = _SCRIPT % (json.dumps(list(patterns)), json.dumps(mode))
     added = page.command("Page.addScriptToEvaluateOnNewDocument", source=source)
     page.visit(url)
     page.command("Page.removeScriptToEvaluateOnNewDocument", identifier=added["identifier"])
@@ -110,17 +76,6 @@ def end_break_for_new_requests(page: Page) -> None:
     page.run("broken.patterns = []")
 
 
-def skip_waiting(page: Page, seconds: int) -> None:
-    """Let the timers of all requests that wait advance by a multiple of 5 s."""
-    for _ in range(seconds // 5):
-        page.run("return skipFiveSeconds()")
-
-
 def requested(page: Page, pattern: str = "") -> list[str]:
     """Return the name of each request and socket since the visit that matches ``pattern``."""
     return [name for name in page.run("return broken.requested") if re.search(pattern, name)]
-
-
-def click_impatiently(page: Page, selector: str) -> None:
-    """Click an element. The request that this starts has a tenth of its timeouts."""
-    page.run(_CLICK_IMPATIENTLY, selector)

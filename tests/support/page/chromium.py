@@ -20,6 +20,7 @@ from selenium.common import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.remote.webelement import WebElement
 
+from tests.support.page.clock import SKIPPABLE_CLOCK
 from tests.support.page.content import NOTE_FIRST_DATA, PATIENCE_S, PageContent
 from tests.support.page.random_delays import DELAY_AT_RANDOM
 from tests.support.programs import program
@@ -43,6 +44,9 @@ _FLAGS = (
     "--hide-scrollbars",
     "--disable-extensions",
     "--disable-features=SpareRendererForSitePerProcess,PreloadTopChromeWebUI",  # Processes that no test uses.
+    # All tabs share one process, because starting one for each test costs CPU time.
+    "--renderer-process-limit=1",
+    "--disable-site-isolation-trials",
     # The browser must connect to the daemon only.
     "--disable-quic",
     "--no-first-run",
@@ -63,7 +67,7 @@ def _driver(scale: float) -> webdriver.Chrome:
         options.set_capability("browserName", "chrome-headless-shell")
     else:
         options.binary_location = program("chromium")
-    service = Service(program("chromedriver"))
+    service = Service(program("chromedriver"), env=os.environ | {"TZ": "UTC"})
     profile = tempfile.TemporaryDirectory(prefix="vizd-chromium-")
     atexit.register(profile.cleanup)
     for flag in (*_FLAGS, f"--force-device-scale-factor={scale}", f"--user-data-dir={profile.name}"):
@@ -101,10 +105,10 @@ class Page(PageContent):
         self.driver.switch_to.new_window("tab")
         self.resize(width, height)
         self.command("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
-        self.command("Emulation.setTimezoneOverride", timezoneId="UTC")
         self.command("Page.addScriptToEvaluateOnNewDocument", source=NOTE_FIRST_DATA)
         if most_ms := int(os.environ.get("PAGE_DELAY_MS", "0")):
             self.command("Page.addScriptToEvaluateOnNewDocument", source=DELAY_AT_RANDOM % most_ms)
+        self.command("Page.addScriptToEvaluateOnNewDocument", source=SKIPPABLE_CLOCK)
         self.driver.get_log("browser")  # Discard the messages of earlier tabs.
 
     def command(self, name: str, **parameters: Any) -> Any:
@@ -139,6 +143,29 @@ class Page(PageContent):
             return None
 
         return self.wait_for(f"{selector} is shown", first)
+
+    def wait_for_answers(self) -> None:
+        """Wait until no request, handshake or ping of the page is on the network."""
+        self.run("return testClock.answered()")
+
+    def skip_time(self, seconds: float) -> None:
+        """Set the page's clock forward at once. Each timer that becomes due runs once."""
+        self.run("return testClock.skip(arguments[0])", seconds * 1_000)
+
+    def fast_forward[Found](self, what: str, condition: Callable[[], Found], patience_s: float = PATIENCE_S) -> Found:
+        """As ``wait_for``, for a condition that needs the page's timers: skip a second after each look.
+
+        No time is skipped while the page awaits the daemon, so a busy machine does not make an answer seem later. The
+        daemon's clock is not changed. The page's estimate of it is ahead until the next pong, or for good if it polls.
+        """
+
+        def look_and_skip() -> Found:
+            found = condition()
+            if not found:
+                self.run("return testClock.awaitsDaemon() || testClock.skip(1_000)")
+            return found
+
+        return self.wait_for(what, look_and_skip, patience_s)
 
     def press(self, *keys: str) -> None:
         """See ``PageContent``."""

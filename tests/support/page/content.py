@@ -13,11 +13,11 @@ PATIENCE_S = 60
 POLL_S = 0.1
 
 NOTE_FIRST_DATA = """
-requestAnimationFrame(function look() {
-    const shown = document.querySelector('[data-part=nodes] :is([data-node], #raster:not([hidden]))')
-    if (shown) window.firstDataMs = performance.now()
-    else requestAnimationFrame(look)
-})
+new MutationObserver((_, observer) => {
+    if (!document.querySelector('[data-part=nodes] :is([data-node], #raster:not([hidden]))')) return
+    observer.disconnect()
+    requestAnimationFrame(() => window.firstDataMs = performance.now())
+}).observe(document, {subtree: true, childList: true, attributeFilter: ['hidden', 'data-node']})
 """
 """A browser runs this script before those of the page."""
 
