@@ -3,7 +3,9 @@
 import functools
 import re
 import signal
+import sqlite3
 import time
+from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 
@@ -11,9 +13,10 @@ from selenium.webdriver import Keys
 
 from tests.support.events.decoded import event_json
 from tests.support.page.axe import violations
-from tests.support.page.breaks import CUT, FAILS, HANGS, set_break, visit_with_break
+from tests.support.page.breaks import CUT, FAILS, HANGS, requested, set_break, visit_with_break
 from tests.support.page.case import STOPPED_SERVER, DeadNodeCase, PageTestCase
 from tests.support.page.chromium import Page
+from tests.support.page.content import PATIENCE_S
 from tests.support.page.on_call import ANA, BEN, BEN_NAME, VIEWER, Night, is_in_sight, sign_in
 
 HOUR_MS = 3_600_000
@@ -25,13 +28,12 @@ _CHECKED = (
 _TYPED = "return document.querySelector('#action[open] [type=text]').value"
 _FOCUS = "return document.activeElement.id"
 _UPGRADE = """
-const plainFetch = fetch, plainNow = performance.now.bind(performance);
+const plainFetch = fetch;
 window.checks = 0;
 window.fetch = async (url, options) =>
     options.method === "HEAD" ? new Response(null, {headers: {ETag: `new ${checks++}`}}) : plainFetch(url, options);
-performance.now = () => plainNow() + 600_000;
 """
-"""The daemon serves another page, and the next check for that is due."""
+"""The daemon serves another page."""
 _RECORD_WHO = """
 window.said = new Set();
 const who = document.querySelector("#who"), plainFetch = fetch;
@@ -48,6 +50,14 @@ new MutationObserver(() => who.textContent && said.add(who.textContent)).observe
 """After a sign-in, delays the answer about the operator, and notes what the page says."""
 _SUBMIT_TWICE = "const form = document.querySelector('#action form'); form.requestSubmit(); form.requestSubmit()"
 """As Enter does, pressed twice."""
+_TAP_IF_STATUS_HAS = """
+const form = document.querySelector("#action[open] form");
+const statusHas = text => form.querySelector("[role=alert]").textContent.includes(text);
+if (!statusHas(arguments[0])) return false;
+form.requestSubmit();
+return !statusHas("Nothing can be sent");
+"""
+"""Returns whether it has tapped while the page had current data."""
 _RECORD_DELETES = """
 const plainFetch = fetch;
 window.deletes = [];
@@ -73,7 +83,7 @@ related.TOGETHER_MS = related.NOTICED_LATE_MS = 0
 
 
 def wait_until_it_can_send(page: Page) -> None:
-    page.wait_for("the button works again", lambda: page.find(SUBMIT)[0].get_attribute("aria-disabled") != "true")
+    page.fast_forward("the button works again", lambda: page.find(SUBMIT)[0].get_attribute("aria-disabled") != "true")
 
 
 @functools.cache
@@ -204,7 +214,7 @@ class ActionTests(NightCase):
         page.press(Keys.ENTER)
         page.wait_for("it says why", lambda: "Not done: 20 silences are active or planned" in page.text(STATUS))
         self.assertEqual((page.run(_TYPED), page.box(SUBMIT), page.text("#notice")), ("typed", box, ""))
-        page.wait_for("the planned ones are listed", lambda: len(page.find("#silences li")) == 20)
+        page.fast_forward("the planned ones are listed", lambda: len(page.find("#silences li")) == 20)
         self.assertRegex(page.text("#silences li"), rf"will be silenced from .+ until .+ by {BEN_NAME} \(r\)")
 
     def wait_for_status(self, page: Page, text: str) -> None:
@@ -302,11 +312,12 @@ class ActionTests(NightCase):
         self.assertEqual(page.run(_TYPED), "x" * 201)
         self.assertIn("201 of 200 characters", page.text("#action[open]"))
         page.run(_UPGRADE)
-        page.wait_for("it has seen the new version", lambda: page.run("return window.checks") >= 2)
+        page.skip_time(600)  # The next check for an upgrade is due.
+        page.fast_forward("it has seen the new version", lambda: page.run("return window.checks") >= 2)
         page.press(Keys.BACKSPACE)
         self.assertEqual((page.run(_TYPED), page.run("return window.checks") >= 2), ("x" * 200, True))
         page.press(Keys.ENTER)
-        page.wait_for("it is loaded again", lambda: page.run("return window.checks") is None)
+        page.fast_forward("it is loaded again", lambda: page.run("return window.checks") is None)
         self.assertEqual(self.night.acknowledgement()["note"], "x" * 200)
 
     def test_on_a_phone_the_header_leads_to_a_silence_also_in_the_past(self) -> None:
@@ -314,7 +325,9 @@ class ActionTests(NightCase):
         page.shown("#play").click()
         page.wait_for("it is in the past", lambda: page.part("headline").startswith("At "))
         self.night.ask("/api/silences", "POST", duration_ms=HOUR_MS, nodes=[1])
-        page.wait_for("it is listed", lambda: re.search(r"^Now: .+ until [\d :-]+ UTC by", page.text("#silences")), 30)
+        page.fast_forward(
+            "it is listed", lambda: re.search(r"^Now: .+ until [\d :-]+ UTC by", page.text("#silences")), 30
+        )
         for text in ("now: 1 silence is active", "are silenced until"):
             page.wait_for("the header has it", lambda text=text: text in page.text("#second a"))
             page.shown("#second a").click()
@@ -377,8 +390,8 @@ class FailureTests(NightCase):
     def setUp(self) -> None:
         self._pages = []
 
-    def start_night(self, *, is_reading_open: bool = False) -> None:
-        self.night = Night(is_reading_open=is_reading_open)
+    def start_night(self, *options: str, is_reading_open: bool = False) -> None:
+        self.night = Night(*options, is_reading_open=is_reading_open)
         self.addCleanup(self.night.close)
 
     def revoke_ana(self) -> None:
@@ -401,7 +414,7 @@ class FailureTests(NightCase):
         page.shown(f"{SUBMIT} + button").click()
         sign_in(page, BEN)
         page.wait_for("it is signed in", lambda: page.text("#who") == "Signed in as Ben." and page.mode == "live")
-        page.wait_for("the error is gone", lambda: "viewer" not in page.text(STATUS), 20)
+        page.fast_forward("the error is gone", lambda: "viewer" not in page.text(STATUS), 20)
         page.shown(SUBMIT).click()
         page.wait_for("it is acknowledged", lambda: "(typed)" in page.text("#acknowledged"))
 
@@ -419,6 +432,23 @@ class FailureTests(NightCase):
         page.wait_for("it reads on", lambda: page.text("#who") == "Your token was refused." and page.mode == "live")
         self.assertEqual((page.run(_TYPED), page.find("#token[open]")), ("typed", []))
 
+    def test_a_daemon_that_cannot_store_an_action_does_not_blame_its_disk(self) -> None:
+        """A lock delays a write. To the daemon, that looks as if it had been frozen during the write."""
+        self.forgiven += r"|\b503\b"
+        directory = Path(self.mktemp()).absolute()
+        self.start_night(f"--data-dir={directory}")
+        page = self.open_as(ANA)
+        visit_with_break(page, page.driver.current_url, ["POST"], HANGS)
+        page.shown("#acknowledge").click()
+        page.press(Keys.ENTER)
+        database = sqlite3.connect(directory / "log.sqlite3", timeout=PATIENCE_S)
+        self.addCleanup(database.close)
+        database.execute("BEGIN IMMEDIATE")
+        self.night.daemon.wait_until(lambda: self.night.daemon.get("/ready")[0] == 503)
+        set_break(page)
+        page.wait_for("it is refused", lambda: "Not done" in page.text(STATUS))
+        self.assertRegex(page.text(STATUS), r"^Not done: the daemon can.t store it at the moment\.")
+
     def test_a_daemon_that_dies_during_an_action_gives_no_success_and_old_data_offers_none(self) -> None:
         self.forgiven += f"|{STOPPED_SERVER}"
         self.start_night()
@@ -430,7 +460,7 @@ class FailureTests(NightCase):
         page.wait_for("it waits", lambda: page.text(STATUS) == "Waiting for the daemon.")
         self.night.daemon.process.kill()
         page.wait_for("it is not sure", lambda: "may still take effect" in page.text(STATUS))
-        page.wait_for("it is stale", lambda: page.mode == "stale")
+        page.fast_forward("it is stale", lambda: page.mode == "stale")
         self.assertEqual((page.run(_TYPED), page.text("#notice")), ("typed", ""))
         self.assertEqual(page.find(SUBMIT)[0].get_attribute("aria-disabled"), "true")
         self.assertFalse(page.find("#acknowledge")[0].is_displayed())
@@ -473,15 +503,17 @@ class ChangingIncidentTests(NightCase):
         self.assertEqual((page.run(_TYPED), page.find(SUBMIT)[0].get_attribute("aria-disabled")), ("typed", "true"))
 
 
-class FollowingFormTests(NightCase):
+class SevenNodesCase(NightCase):
     """Node 3 has died. The death of node 4 stops a shard of node 3 and one of node 2, which merges their incidents."""
 
     forgiven = NightCase.forgiven + r"|\b409\b|/refused"
 
     def setUp(self) -> None:
         self._pages = []
-        names = tuple(f"node-{number}" for number in range(1, 6))
-        replicas = {7: (1, 3, 4), 8: (1, 2, 4)}
+        names = tuple(f"node-{number}" for number in range(1, 8))
+        # If the replicas of a shard were not known, any death could explain its outage, and cause a merge.
+        replicas = {number: (number, 6, 7) for number in range(1, 6)} | {8: (1, 3, 4), 9: (1, 2, 4)}
+        replicas |= {6: (6, 7, 1), 7: (7, 6, 1)}
         self.night = Night("--incident-end-s=1", names=names, replicas=replicas, prelude=_SEPARATE_INCIDENTS)
         self.addCleanup(self.night.close)
 
@@ -489,21 +521,106 @@ class FollowingFormTests(NightCase):
         incidents = self.night.ask("/api/incidents?open=true")["incidents"]
         return next((each for each in incidents if node in each["nodes"]), None)
 
-    def open_form(self, node: int, broken: tuple[str, ...] = ()) -> Page:
+    def kill(self, node: int) -> None:
+        self.night.kill(node)
         self.night.daemon.wait_until(lambda: self.incident_of(node))
-        page = self.open_as(ANA, f"/?incident={self.incident_of(node)['id']}")
-        visit_with_break(page, page.driver.current_url, broken, FAILS)
+
+    def open_form(self, node: int, broken: tuple[str, ...] = ()) -> Page:
+        port = self.night.daemon.http_port
+        page = self.open("/health", port)
+        visit_with_break(page, f"http://127.0.0.1:{port}/?incident={self.incident_of(node)['id']}", broken, FAILS)
+        sign_in(page, ANA)
         page.shown("#acknowledge").click()
         return page
 
-    def open_form_and_merge(self, broken: tuple[str, ...] = ()) -> Page:
-        self.night.kill(2)
-        page = self.open_form(2, broken)
-        self.night.kill(4)
-        page.wait_for("the form has the whole", lambda: "2, 3 and 4" in page.text("#action-title"), 20)
-        self.assertIn("It was merged into another incident: Nodes 2, 3 and 4", page.text(STATUS))
-        return page
 
+class OrderTests(SevenNodesCase):
+    """The form for the death of node 2 is open during a merge, an end and a second outage, in each order.
+
+    Until its incident ends, the form shows each change, and a tap only confirms that. After the end, it says so and
+    sends nothing, whatever becomes of other incidents.
+    """
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.kill(2)
+        self.page = self.open_form(2)
+        self.page.press("typed")
+        self.title_at_end = ""
+
+    def merge(self) -> None:
+        """After the end, node 2 dies again, and its new incident is merged."""
+        if self.title_at_end:
+            self.kill(2)
+        self.night.kill(4)
+        self.night.daemon.wait_until(lambda: {2, 3, 4} <= set(self.incident_of(2)["nodes"]))
+        self.check_form(change="It was merged into another incident: Nodes 2, 3 and 4")
+        if not self.title_at_end:
+            self.assertIn("Nodes 2, 3 and 4", self.page.text("#action-title"))
+
+    def second_outage(self) -> None:
+        self.kill(5)
+        # If the daemon found this outage only after a later one, it would merge the two.
+        self.night.daemon.wait_until(lambda: 5 in self.incident_of(5)["shards"])
+        self.check_form(change="More shards have stopped")
+
+    def end(self) -> None:
+        page = self.page
+        self.night.revive(*self.incident_of(2)["nodes"])
+        self.night.elect_leaders(term=2)
+        page.wait_for("it has ended", lambda: page.text(STATUS).startswith("The incident has ended"))
+        self.title_at_end = page.text("#action-title")
+        self.check_form()
+
+    def check_form(self, change: str = "") -> None:
+        """Let the page load the incidents again, which lack those that were merged. Then tap once."""
+        page = self.page
+        page.run("performance.clearResourceTimings()")
+        set_break(page, ["SOCKET"], CUT)
+        set_break(page)
+        page.fast_forward("a new stream has loaded the incidents", lambda: page.count_requests("api/incidents"))
+        if self.title_at_end:
+            page.wait_for("it says that it has ended", lambda: page.run(_TAP_IF_STATUS_HAS, "The incident has ended"))
+            self.assertEqual(page.find(SUBMIT)[0].get_attribute("aria-disabled"), "true")
+            self.assertEqual(page.text("#action-title"), self.title_at_end)
+        else:
+            page.wait_for(f"the form says {change!r}", lambda: change in page.text(STATUS))
+            page.wait_for("a tap confirms it", lambda: page.run(_TAP_IF_STATUS_HAS, "Changed since"))
+            wait_until_it_can_send(page)
+        self.assertEqual((requested(page, "POST"), page.run(_TYPED)), ([], "typed"))
+
+    def test_merge_end_outage(self) -> None:
+        self.merge()
+        self.end()
+        self.second_outage()
+
+    def test_merge_outage_end(self) -> None:
+        self.merge()
+        self.second_outage()
+        self.end()
+
+    def test_outage_merge_end(self) -> None:
+        self.second_outage()
+        self.merge()
+        self.end()
+
+    def test_outage_end_merge(self) -> None:
+        self.second_outage()
+        self.end()
+        self.merge()
+
+    def test_end_merge_outage(self) -> None:
+        self.end()
+        self.merge()
+        self.second_outage()
+
+    def test_end_outage_merge(self) -> None:
+        self.end()
+        self.second_outage()
+        self.merge()
+
+
+class FollowingFormTests(SevenNodesCase):
     def tap_until_it_is_sent(self, page: Page) -> None:
         """Each verdict that arrives late needs a tap of its own."""
 
@@ -514,22 +631,12 @@ class FollowingFormTests(NightCase):
         page.wait_for("a later tap is sent", tap, 20)
         self.assertEqual(self.night.acknowledgement()["by"], "Ana")
 
-    def test_a_form_follows_a_merge_beyond_the_next_load_to_its_end_and_not_to_a_second_outage(self) -> None:
-        page = self.open_form_and_merge()
-        loads = page.count_requests("api/incidents")
-        set_break(page, ["SOCKET"], CUT)
-        set_break(page)
-        page.wait_for("a new stream has loaded the incidents", lambda: page.count_requests("api/incidents") > loads)
-        for node in (2, 3, 4):
-            self.night.revive(node)
-        self.night.elect_leaders(term=2)
-        page.wait_for("it has ended", lambda: page.text(STATUS).startswith("The incident has ended"), 30)
-        self.night.kill(5)
-        page.wait_for("there is a second outage", lambda: "Node 5" in page.part("headline"))
-        self.assertEqual(page.find(SUBMIT)[0].get_attribute("aria-disabled"), "true")
-
     def test_a_page_that_polls_finds_the_merge_and_a_later_tap_acknowledges_the_whole(self) -> None:
-        page = self.open_form_and_merge(broken=("SOCKET",))
+        self.kill(2)
+        page = self.open_form(2, broken=("SOCKET",))
+        self.night.kill(4)
+        page.wait_for("the form has the whole", lambda: "2, 3 and 4" in page.text("#action-title"), 20)
+        self.assertIn("It was merged into another incident: Nodes 2, 3 and 4", page.text(STATUS))
         page.press(Keys.ENTER)
         wait_until_it_can_send(page)
         self.assertIsNone(self.night.acknowledgement())

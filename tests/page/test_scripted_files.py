@@ -110,17 +110,23 @@ class ScriptedFileTests(PageTestCase):
         page.wait_for("writes keep stopping", lambda: "keep stopping" in page.part("headline"), 10)
         self.assertIn("all 3 shards take writes at the moment", page.part("second"))
 
-    def test_the_story_of_a_stall_leads_to_the_lanes_and_its_command_reads_the_file(self) -> None:
+    def open_stall(self) -> Page:
         cluster = self.cluster
         for _ in range(40):
             cluster.send(cluster.event("Lsm.L0Stall", 2, owner=1, node=2, file_count=12, threshold=8))
             cluster.wait(0.2)
-        page = self.open_file()
+        return self.open_file()
+
+    def test_the_command_in_the_story_of_a_stall_reads_the_file(self) -> None:
+        page = self.open_stall()
         [command] = (each.text for each in page.find(".advice code") if each.text)
         _, *arguments = shlex.split(command)
         history = RunningCommand(*arguments)
         self.addCleanup(history.kill)
         self.assertIn("stall", history.stdout.read().lower())
+
+    def test_the_story_of_a_stall_leads_to_the_lanes(self) -> None:
+        page = self.open_stall()
         page.shown(".advice + .more").click()
         page.wait_for("the lanes have the stall", lambda: "Write stalls" in page.part("lanes"))
 

@@ -5,6 +5,7 @@ import json
 import tempfile
 import time
 import urllib.request
+from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -41,7 +42,7 @@ return [top + 2, bottom - 2].every(y => element.contains(document.elementFromPoi
 class Night:
     """Three nodes, of which the third has died. It runs until ``close``, or the end of the process.
 
-    :param replicas: the nodes of each further shard, the leader first. Each node also leads the shard with its number.
+    :param replicas: the nodes of some shards, the leader first. Each node also leads the shard with its number.
     :param prelude: see ``Daemon``.
     :ivar operators: the daemon's file of operators.
     :ivar link: the path and query of a notification's link.
@@ -69,7 +70,8 @@ class Night:
         self._stack.callback(self.daemon.kill)
 
         self._names = names
-        self._nodes = {number: self._start_node(number, name) for number, name in enumerate(names, 1)}
+        self._nodes: dict[int, Publisher] = {}
+        self._start_nodes(range(1, len(names) + 1))
         self._replicas = replicas or {}
         self.elect_leaders(term=1)
         self.kill(3)
@@ -77,34 +79,39 @@ class Night:
         self.incident_id = self.ask("/api/incidents")["incidents"][0]["id"]
         self.link = f"/?incident={self.incident_id}"
 
-    def _start_node(self, number: int, name: str) -> Publisher:
-        node = Publisher(f"127.0.0.1:{self.daemon.grpc_port}", number, name, token=_OF_NODES)
-        node.start()
-        self._stack.callback(node.close, 0)
-        self._tell(node, alive(number), elected(number, number))
-        return node
+    def _start_nodes(self, numbers: Sequence[int]) -> None:
+        for number in numbers:
+            node = Publisher(f"127.0.0.1:{self.daemon.grpc_port}", number, self._names[number - 1], token=_OF_NODES)
+            node.start()
+            self._stack.callback(node.close, 0)
+            self._nodes[number] = node
+        self._tell((number, event) for number in numbers for event in (alive(number), elected(number, number)))
 
-    def _tell(self, node: Publisher, *events: dict[str, Any]) -> None:
+    def _tell(self, events: Iterable[tuple[int, dict[str, Any]]]) -> None:
+        """Let nodes, given by number, publish events. Wait until the daemon has stored all of them."""
         now_ms = time.time_ns() // 1_000_000
-        node.emit_all(event_of(event | {"ts": now_ms}) for event in events)
-        assert node.flush(PATIENCE_S), node.stats
+        senders = set()
+        for number, event in events:
+            self._nodes[number].emit_all([event_of(event | {"ts": now_ms})])
+            senders.add(self._nodes[number])
+        for node in senders:
+            assert node.flush(PATIENCE_S), node.stats
 
     def elect_leaders(self, term: int) -> None:
-        """Let all replicas of the further shards report, and the first one of each win an election."""
-        for shard, numbers in self._replicas.items():
-            for number in numbers:
-                self._tell(self._nodes[number], event_json("Wal.Fsync", number, shard, node=number))
-            self._tell(self._nodes[numbers[0]], elected(shard, numbers[0], term))
+        """Let the ``replicas`` of each shard report, and the first one win an election, if all of them are up."""
+        groups = [(shard, group) for shard, group in self._replicas.items() if self._nodes.keys() >= set(group)]
+        self._tell((each, event_json("Wal.Fsync", each, shard, node=each)) for shard, group in groups for each in group)
+        self._tell((leader, elected(shard, leader, term)) for shard, (leader, *_) in groups)
 
     def kill(self, number: int) -> None:
         """End a node, and let node 1 confirm it as dead."""
-        self._nodes[number].close(0)
-        self._tell(self._nodes[1], event_json("Swim.Confirm", node=number))
+        self._nodes.pop(number).close(0)
+        self._tell([(1, event_json("Swim.Confirm", node=number))])
 
-    def revive(self, number: int) -> None:
-        """Start a node again, and let node 1 report it as alive."""
-        self._nodes[number] = self._start_node(number, self._names[number - 1])
-        self._tell(self._nodes[1], alive(number))
+    def revive(self, *numbers: int) -> None:
+        """Start nodes again, and let node 1 report them as alive."""
+        self._start_nodes(numbers)
+        self._tell((1, alive(number)) for number in numbers)
 
     def ask(self, path: str, method: str = "GET", **body: Any) -> Any:
         """Send a request as Ben, and return the answer."""
