@@ -17,6 +17,7 @@ from tests.support.page.on_call import is_in_sight
 
 SHOWN_TIME = r"GET /api/incidents\?at="
 LANES = r"GET /api/storage\?nodes="
+HEAT = r"GET /api/storage/heat"
 REPORT = r"GET /api/incidents/.+/report"
 FILE = r"GET /api/incidents/.+/file"
 PLAYED_MS = 3_000
@@ -100,6 +101,19 @@ class WaitTests(DeadNodeCase):
         page.wait_for("they are loaded", lambda: "oad" not in page.part("lanes") and not page.text("#source-notes"))
         self.assertEqual(len(requested(page, LANES)), count + 1)
         self.assertFalse(page.find("[data-part=lanes] .repeat")[0].is_displayed())
+
+    def test_the_heat_map_has_its_own_buttons(self) -> None:
+        page = self.page
+        page.resize(360, 640)
+        self.forgiven = "status of 410"
+        self.visit(f"at={self.at_ms - 60_000}&window=20s&view=heat", HEAT)
+        self.wait_long(HEAT, "[data-part=heat]")
+        page.shown("[data-part=heat] .cancel").send_keys(Keys.ENTER)
+        page.wait_for("it says so", lambda: "Not loaded: cancelled" in page.part("heat"))
+        end_break_for_new_requests(page)
+        page.shown("[data-part=heat] .repeat").send_keys(Keys.ENTER)
+        page.wait_for("it is loaded", lambda: "oad" not in page.part("heat") and not page.text("#source-notes"))
+        self.assertFalse(page.find("[data-part=heat] .repeat")[0].is_displayed())
 
     def test_copying_a_report_says_that_it_waits(self) -> None:
         page = self.page

@@ -34,10 +34,9 @@ export class WindowFetch {
   /** What the picture lacks, as a sentence; empty if it lacks nothing. */
   get note() {
     const { answer } = this;
-    const { source } = this.#latest;
+    const { source, error } = this.#latest;
     // The error of the source stays while the request is repeated.
-    const error = this.#latest.error ?? source.error;
-    if (error || source.isOverdue)
+    if (error || source.error || source.isOverdue)
       return `${answer ? "Out of date" : "Not loaded"}: ${error?.message ?? source.reason}.`;
     const isContinued = answer && this.page.time.isPlaying;
     if (!this.isCurrent && !isContinued) return "Loading.";
