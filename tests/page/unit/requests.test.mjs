@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { LogReader } from "../../../vizd/page/events/log-reader.js";
 import { TableState } from "../../../vizd/page/events/table-state.js";
@@ -34,11 +35,11 @@ test("a late answer about the present storage is not shown for a time before the
   const page = livePage();
   const storages = new StorageFetch(page);
   page.selection = { node: 1 };
-  const fetched = storages.fetch();
+  storages.runIfDue();
   page.time.goTo(page.oldestAt - 1);
-  await storages.fetch();
+  storages.runIfDue();
   requests[0]({ events: [] });
-  await fetched;
+  await setImmediate();
   assert.equal(page.store.storages.size, 0);
 });
 
@@ -47,13 +48,14 @@ test("after a failed request for a past storage, that of another time is not sho
   const page = livePage();
   const storages = new StorageFetch(page);
   page.selection = { node: 1 };
-  const present = storages.fetch();
+  storages.runIfDue();
   requests[0]({ events: [] });
-  await present;
+  await setImmediate();
+  assert.ok(page.store.storages.get(1).isComplete);
   page.time.goTo(BASE - 30_000);
-  const past = storages.fetch();
+  storages.runIfDue();
   requests[1]({ error: { code: "parameter", message: "at: invalid" } }, { status: 400 });
-  await past;
+  await setImmediate();
   assert.equal(page.store.storages.size, 0);
   assert.match(storages.whyMissing(1), /^Not loaded/);
 });

@@ -6,7 +6,7 @@ import { ApiError } from "./api.js";
 import { RETRY_MS, Source } from "./sources.js";
 
 /** The data of the time that was shown before may stay this long while that of the new one loads, against flicker. */
-export const STANDS_IN_MS = 1_000;
+const STANDS_IN_MS = 1_000;
 
 /** A series of requests in which each one cancels the previous one. */
 export class Latest {
@@ -110,6 +110,11 @@ export class Refresh {
     if (shownTime !== this.#shownTime && this.#hasFollowed) this.#movedAt = this.#requestedAt;
     this.#shownTime = shownTime;
     request();
+  }
+
+  /** Let the next `runIfDue` call its request. */
+  makeDue() {
+    this.#key = undefined;
   }
 
   #isRepeatDue({ isLive = false, isPlaying = false }) {

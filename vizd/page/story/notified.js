@@ -42,7 +42,7 @@ export function piecesOf({ notifications, remark, not_recorded: notRecorded }) {
   if (notRecorded && !notifications.length) return [];
   const pages = notifications.filter(({ kind }) => kind === "page");
   // The items that 3.1.0 has stored have no id.
-  const byReceiver = grouped(pages, (item) => item.receiver_id ?? item.receiver);
+  const byReceiver = [...Map.groupBy(pages, (item) => item.receiver_id ?? item.receiver).values()];
   const isPage = (item) => !item.is_below_critical;
   const isMessage = (item) => item.is_below_critical;
   const onTime = byReceiver.map((items) => {
@@ -65,10 +65,6 @@ export function piecesOf({ notifications, remark, not_recorded: notRecorded }) {
   return pieces.filter(([, text]) => text);
 }
 
-/** A list of items for each key, in the order of their first items. */
-const grouped = (items, keyOf) =>
-  [...new Set(items.map(keyOf))].map((key) => items.filter((item) => keyOf(item) === key));
-
 const isLate = (item) => item.failed_ms !== undefined;
 /** A retry can have another title than the message that has failed. That one has then never arrived. */
 const isReplaced = (item) => item.failed_title !== undefined;
@@ -87,7 +83,7 @@ function arrivalsText(items) {
 
 /** For each of the newest messages that have failed or came late: what has happened at which receiver, and its title. */
 function troublePieces(messages) {
-  const byTitle = grouped(messages.filter(isTroubled), firstTitleOf);
+  const byTitle = [...Map.groupBy(messages.filter(isTroubled), firstTitleOf).values()];
   const pieces = byTitle.slice(-MAX_TROUBLED).flatMap((items) => {
     const [first] = items;
     const outcomes = items.map(troubleText).join(", and ");
