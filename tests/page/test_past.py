@@ -91,6 +91,18 @@ class PastTests(PageTestCase):
         page.press(Keys.ESCAPE)
         page.wait_for("it is live", lambda: page.mode == "live")
 
+    def test_on_a_phone_the_note_about_the_start_of_the_log_is_above_the_axis(self) -> None:
+        self.forgiven = "status of 410"
+        page = self.open(f"/?at={self.first_ms - 60_000}", width=360, height=640)
+        page.shown("#timeline-note")
+        self.assertLessEqual(page.box("#timeline-note")["bottom"], page.box("#timeline-axis")["top"])
+
+    def test_without_shards_the_bars_of_the_leaders_are_empty(self) -> None:
+        self.forgiven = "status of 410"
+        page = self.open(f"/?at={self.first_ms - 60_000}&view=table")
+        page.wait_for("a node leads none", lambda: page.text(".bars .count") == "0")
+        self.assertEqual(page.box(".bars i")["width"], 0)
+
     def test_space_pauses_the_page_and_escape_shows_what_has_happened_since(self) -> None:
         self.wait_for_stored_summary()
         page = self.open_live()

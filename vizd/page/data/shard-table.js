@@ -44,7 +44,7 @@ export const barName = ({ key }) => BAR_NAMES[key];
 
 /** The styles for a bar of `count` shards. It has at least 3 pixels, so that one shard of many stays visible. */
 export function barStyles(count, total) {
-  const percent = Math.min(1, count / total) * 100;
+  const percent = count && Math.min(1, count / total) * 100;
   const minWidth = count ? 3 : 0;
   return { width: `${percent}%`, minWidth };
 }
