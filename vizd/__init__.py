@@ -11,4 +11,4 @@ The *stream* receives, stores and serves events. The *diagnosis* concludes from 
 ``docs/internals/architecture.md`` describes each step, and the design.
 """
 
-__version__ = "3.2.1"
+__version__ = "3.3.0"
