@@ -32,7 +32,7 @@ class StartTests(VizctlCase):
 
     def test_a_command_loads_only_the_libraries_that_it_uses(self) -> None:
         libraries = {"asyncio", "httpx", "rich", "websockets", "grpc", "twisted"}
-        self.assertEqual(self.loaded_by("--help") & libraries, set())
+        self.assertEqual(self.loaded_by("--help") & {*libraries, "msgspec"}, set())
         self.assertEqual(self.loaded_by("stats") & libraries, {"asyncio", "httpx", "rich"})
 
     def test_the_output_and_the_arguments_have_the_encoding_of_a_latin_1_locale(self) -> None:

@@ -46,7 +46,7 @@ _UNUSED_REASONS = ("not-open", "partly-open", "left")
 """With these values of ``writes_reason``, a shard is not in use, which is no problem. For example, NoriKV opens a shard
 only at its first request."""
 
-Row = MeasuredShard | ShardStatus
+type Row = MeasuredShard | ShardStatus
 
 
 def writes_of(status: Row) -> str:

@@ -80,7 +80,8 @@ def _as_problem(finding: Finding) -> Problem[Finding]:
     return Problem(finding["id"], finding["first_ms"], to_ms, finding)
 
 
-class _FollowedFindings(FollowedProblems[Finding]):
+# In quotes, so that ``vizctl --help`` does not import the declaration.
+class _FollowedFindings(FollowedProblems["Finding"]):
     NOUN = "findings"
 
     def print_version(self, problem: Problem[Finding], previous: Problem[Finding] | None) -> None:

@@ -179,7 +179,8 @@ def _as_problem(incident: Incident) -> Problem[Incident]:
     return Problem(id_in_log, incident["from_ms"], to_ms, incident)
 
 
-class _FollowedIncidents(FollowedProblems[Incident]):
+# In quotes, so that ``vizctl --help`` does not import the declaration.
+class _FollowedIncidents(FollowedProblems["Incident"]):
     NOUN = "incidents"
 
     def print_version(self, problem: Problem[Incident], previous: Problem[Incident] | None) -> None:
