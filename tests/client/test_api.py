@@ -111,7 +111,7 @@ class ApiTests(TestCase):
             self.assertRegex(str(refused), text)
             self.assertFalse(refused.retryable)
         without_tls = self.error_of(daemon.http_port, lambda api: api.stats())
-        self.assertRegex(str(without_tls), "if the daemon uses TLS, use https://")
+        self.assertRegex(str(without_tls), "may have stopped. Or it uses TLS: then use https://")
 
     def test_a_server_with_tls_1_3_that_requires_a_client_certificate_is_a_daemon_error(self) -> None:
         authority = Authority(Path(self.mktemp()).absolute())

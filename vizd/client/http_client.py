@@ -242,8 +242,10 @@ class HttpClient:
             if reason == "illegal request line":
                 reason = f"the answer is not HTTP/1; {GRPC_PORT_ADVICE}"
             # A port with TLS closes a plain connection without an answer. After the handshake, so does a gRPC port.
+            elif is_plain:
+                reason += "; the daemon may have stopped. Or it uses TLS: then use https://"
             else:
-                reason += "; if the daemon uses TLS, use https://" if is_plain else f"; {GRPC_PORT_ADVICE}"
+                reason += f"; {GRPC_PORT_ADVICE}"
         return DaemonError(f"{url}: {reason}", retryable=True)
 
 
