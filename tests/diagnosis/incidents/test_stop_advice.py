@@ -1,5 +1,7 @@
 """The answers about a stop beside a silence, an election storm, an added node, a full disk and missed writes."""
 
+from msgspec.structs import replace
+
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.folds.stop_answers import advice_of, answers_of
 from vizd.diagnosis.verdicts.nodes.voting import added_nodes
@@ -142,10 +144,16 @@ class AddedNodeTests(AdviceTests):
         self.assertIn("Do not start node 4", advice)
         self.assertNotIn("Start node 4", advice)
 
-    def test_an_old_node_that_restarts_with_the_higher_number_was_not_added(self) -> None:
-        members = self.cluster.folds.cluster.members.evidence
-        self.assertEqual(added_nodes(members), {4})
-        self.assertEqual(added_nodes({1: members[1], 2: members[2], 3: members[4]}), set())
+    def test_no_node_counts_as_added_if_the_cluster_may_need_it(self) -> None:
+        member = self.cluster.folds.cluster.members.evidence[1]
+
+        def added(*stated: int) -> set[int]:
+            return added_nodes({node: replace(member, voters=voters) for node, voters in enumerate(stated, 1)})
+
+        self.assertEqual(added(3, 3, 3, 4), {4})
+        # A longer list of seeds; a node without seeds; shards on three of five nodes; the nodes of a test cluster.
+        for stated in (3, 3, 4, 4), (3, 3, 3, 1), (3, 3, 1), (2, 2, 3), (3, 3, 3, 3, 5), (3, 3, 3, 5, 5, 5, 5, 5):
+            self.assertEqual(added(*stated), set(), stated)
 
     def test_its_shards_are_not_opened(self) -> None:
         answers = answers_of(self.cluster)

@@ -12,6 +12,9 @@ from vizd.diagnosis.verdicts.nodes.node_evidence import Member
 
 __all__ = ["Voting", "added_nodes"]
 
+_SMALLEST_CLUSTER = 3
+"""A node that states fewer voters has lost its seeds, or runs alone."""
+
 
 class Voting(NamedTuple):
     """The two sources of the number of voters. Each is 0 if it says nothing.
@@ -39,11 +42,12 @@ class Voting(NamedTuple):
 def added_nodes(members: Mapping[int, Member]) -> set[int]:
     """Return the members that were added to a running cluster, whose voters do not include them.
 
-    Such a node states a higher number of voters than the others. So does an old node that has restarted with a longer
-    list of seeds, and that one is needed. The difference is whether the others are as many as they state.
+    Such a node states a higher number of voters than the others. But so does a needed one, after a restart with a
+    longer list of seeds, or beside a node of another cluster. To call that one added would prolong an outage. So the
+    others must be exactly as many as they state, and the majority.
     """
     counts = Counter(member.voters for member in members.values() if member.voters)
     fewest = min(counts, default=0)
-    if counts[fewest] < fewest:
-        return set()
-    return {node for node, member in members.items() if member.voters > fewest}
+    with_more = {node for node, member in members.items() if member.voters > fewest}
+    are_others_whole = fewest >= _SMALLEST_CLUSTER and counts[fewest] == fewest
+    return with_more if are_others_whole and len(with_more) < fewest else set()
