@@ -46,3 +46,12 @@ test("only a request from after a summary has the statuses that it counts", () =
   freshness.statusesReceived(8_000, 9_000);
   assert.equal(freshness.lacksStatuses, false);
 });
+
+test("a new stream keeps the page live only after polls that have replaced the stream", () => {
+  for (const wasBlocked of [false, true]) {
+    const freshness = new Freshness(0);
+    freshness.polled(1_900, 2_000, wasBlocked);
+    freshness.interrupted(1_000);
+    assert.equal(freshness.lacksSummary({ isStale: false, isBlocked: false }, 3_000), !wasBlocked);
+  }
+});

@@ -24,6 +24,8 @@ export class Freshness {
   /** Why the last request for the statuses has failed; undefined: it has not. */
   statusesError;
   #pollMs = 0;
+  /** As `polledAt`, but only for a poll in place of the stream. */
+  #replacedStreamAt = -Infinity;
   #failingSince;
   #isFailing = false;
   /** The shown summary counts statuses that only a request from this time on has. */
@@ -43,7 +45,7 @@ export class Freshness {
     const pollHoldsMs = POLL_HOLDS_MS + Math.min(this.#pollMs, MAX_ADDED_MS);
     const isPollRecent = now - this.polledAt < pollHoldsMs;
     // A stream that works again needs a moment to catch up. The last poll is current until then.
-    const isStreamBack = !connection?.isStale && this.polledAt > this.interruptedAt;
+    const isStreamBack = !connection?.isStale && this.#replacedStreamAt > this.interruptedAt;
     if (isPollRecent && (connection?.isBlocked || isStreamBack)) return false;
     return Boolean(connection?.isStale) || this.interruptedAt !== undefined;
   }
@@ -62,8 +64,9 @@ export class Freshness {
     this.interruptedAt = undefined;
   }
 
-  polled(requestedAt, now) {
+  polled(requestedAt, now, isStreamBlocked = false) {
     this.polledAt = now;
+    if (isStreamBlocked) this.#replacedStreamAt = now;
     this.#pollMs = now - requestedAt;
   }
 
