@@ -74,6 +74,8 @@ class NginxTests(PageTestCase):
     def open_behind_nginx(self, path: str, *, passes_websockets: bool = True) -> Page:
         page = self.open(path, port=self.start_nginx(passes_websockets=passes_websockets))
         page.wait_for("all is well", lambda: page.driver.title == ALL_UP)
+        # The title can come from a request. A test may break the proxy only when the handshake is through it too.
+        page.wait_for_answers()
         return page
 
     def test_the_wall_has_no_data_from_the_death_of_the_daemon_until_its_return(self) -> None:

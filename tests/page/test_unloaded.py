@@ -58,7 +58,8 @@ class UnloadedTests(DeadNodeCase):
         page.fast_forward("it polls", lambda: "No WebSocket" in page.part("second"))
         page.run(_RECORD_HEADLINES)
         set_break(page)
-        page.fast_forward("it has the stream again", lambda: "No WebSocket" not in page.part("second"))
+        # In real time: a skip while the body of a poll is read would make that poll late.
+        page.wait_for("it has the stream again", lambda: "No WebSocket" not in page.part("second"))
         page.wait_for("it has caught up", lambda: page.mode == "live")
         self.assertEqual([each for each in page.run("return [...headlines]") if "no data" in each], [])
 

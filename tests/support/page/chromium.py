@@ -44,9 +44,6 @@ _FLAGS = (
     "--hide-scrollbars",
     "--disable-extensions",
     "--disable-features=SpareRendererForSitePerProcess,PreloadTopChromeWebUI",  # Processes that no test uses.
-    # All tabs share one process, because starting one for each test costs CPU time.
-    "--renderer-process-limit=1",
-    "--disable-site-isolation-trials",
     # The browser must connect to the daemon only.
     "--disable-quic",
     "--no-first-run",
