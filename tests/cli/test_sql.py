@@ -213,6 +213,8 @@ class DaemonTests(VizctlCase):
         # A range without events still has the open incidents.
         query = "SELECT (SELECT count(*) FROM events) AS events, count(*) > 0 AS has_any FROM incidents"
         from_ms = self.daemon.get("/api/stats")[1]["newest_event_ms"]
+        # The range is known only when the log has a later window. Without events, that takes up to a second.
+        self.daemon.wait_until(lambda: self.daemon.get(f"/api/cluster?to={from_ms + 1}")[1]["at_ms"] > from_ms)
         self.assertEqual(self.items("sql", "--from", str(from_ms), query), [{"events": 0, "has_any": True}])
 
     def test_a_daemon_without_events_has_empty_tables_and_no_summary(self) -> None:
