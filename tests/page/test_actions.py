@@ -560,8 +560,10 @@ class OrderTests(SevenNodesCase):
 
     def second_outage(self) -> None:
         self.kill(5)
-        # If the daemon found this outage only after a later one, it would merge the two.
-        self.night.daemon.wait_until(lambda: 5 in self.incident_of(5)["shards"])
+        # A finding is dated by the death. If it opened after the next step, it would lie within the other incident's
+        # time, and merge the two. That of the silence is the last.
+        rules = {"node-dead", "node-silent", "shard-without-leader"}
+        self.night.daemon.wait_until(lambda: rules <= {each.split("/")[0] for each in self.incident_of(5)["findings"]})
         self.check_form(change="More shards have stopped")
 
     def end(self) -> None:
